@@ -25,7 +25,7 @@ from fenceline.core.wait import poll_until
 from fenceline.host.process import signal_child
 from fenceline.judge.timeline.history import History
 from fenceline.judge.timeline.incidents import all_incidents
-from fenceline.model.event import Event
+from fenceline.model.event import Event, Reply
 from fenceline.model.topology import Topology
 from fenceline.model.verdict import Outage
 from fenceline.report.stats import percentile
@@ -192,10 +192,10 @@ def compare(known: Sequence[KnownOutage], events: Iterable[Event], topology: Top
     """Pair each known outage with the reported outage that overlaps it most."""
     events = list(events)
     reported = [outage for incident in all_incidents(History(events, topology)) for outage in incident.outages]
-    replies = [event for event in events if event.kind == "reply"]
+    replies = [event for event in events if isinstance(event, Reply)]
     # by (service, time of the good reply)
     sent_ns_by_reply: dict[tuple[str, int | None], int] = {
-        (event.data["service"], event.t_ns): event.data["sent_ns"] for event in replies if event.data["ok"]
+        (event.service, event.t_ns): event.sent_ns for event in replies if event.ok
     }
 
     def overlap_ns(injected: KnownOutage, outage: Outage) -> int:
@@ -215,9 +215,9 @@ def compare(known: Sequence[KnownOutage], events: Iterable[Event], topology: Top
         )
         first_failed_ns = min(
             (
-                event.data["sent_ns"]
+                event.sent_ns
                 for event in replies
-                if not event.data["ok"] and event.data["service"] == best.service and event.t_ns > best.start_ns
+                if not event.ok and event.service == best.service and event.t_ns > best.start_ns
             ),
             default=injected.begin_before_ns,
         )

@@ -21,6 +21,7 @@ from tempfile import TemporaryDirectory
 from benchmarks import calibration
 from fenceline.journal.journal import Journal, state_dir
 from fenceline.machines.network.fabric import Fabric
+from fenceline.model.event import Ready
 from fenceline.model.load import load_topology
 from fenceline.observe.client import ClientObserver
 from fenceline.observe.log import EventLog
@@ -67,7 +68,7 @@ def measure(count: int, seed: int, cluster: str | None = None) -> list[calibrati
         service = next(service for service in topology.services.values() if service.vip)
         switch = calibration.Switch(fabric)
         stack.callback(switch.close)
-        log.record("scenario", None, "ready", {"service": next(iter(topology.services))})
+        log.add(Ready(service=next(iter(topology.services))))
         lengths, pause = calibration.lengths_and_pauses(count, seed)
         known = calibration.inject(switch, str(service.vip.address), lengths, pause)
         return calibration.compare(known, log.events(), topology)

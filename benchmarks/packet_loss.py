@@ -19,7 +19,7 @@ from pathlib import Path
 from fenceline.core.clock import HOST_CLOCK
 from fenceline.core.errors import Timeout
 from fenceline.faults import make_fault
-from fenceline.model.event import Event
+from fenceline.model.event import Event, View
 from fenceline.model.load import load_topology, merged, parse_topology
 from fenceline.model.totem import Totem
 from fenceline.observe.log import EventLog
@@ -68,7 +68,7 @@ def measure(cluster: ProvisionedCluster, percent: float, seconds: float) -> str:
     members = len(cluster.topology.cluster_nodes)
 
     def is_split(event: Event) -> bool:
-        return event.kind == "quorum" and event.t_ns > since and len(event.data["members"]) < members
+        return isinstance(event, View) and event.t_ns > since and len(event.members) < members
 
     splits = [event for event in cluster.log.events() if is_split(event)]
     first = f"{(splits[0].t_ns - since) / 1e9:10.1f}" if splits else f"{'-':>10}"

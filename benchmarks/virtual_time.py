@@ -26,6 +26,7 @@ from pathlib import Path
 from fenceline.core.progress import Progress
 from fenceline.machines.drivers import make_clock
 from fenceline.machines.virtual.calendar import Calendar
+from fenceline.model.event import Reply
 from fenceline.model.load import load_topology
 from fenceline.observe.log import EventLog
 from fenceline.provision.cluster import ClusterOptions, ProvisionedCluster
@@ -106,7 +107,7 @@ def measure(topology_name: str, seed: int, idle_s: float) -> Run:
             with measure_phase(run, cluster, "power cut until answered"):
                 cluster.machines[owner].power_off()
                 log.wait_for(
-                    lambda event: event.kind == "reply" and event.data["ok"] and event.node not in (None, owner),
+                    lambda event: isinstance(event, Reply) and event.ok and event.node not in (None, owner),
                     120,
                     "a reply from another node",
                     cut_ns,

@@ -13,7 +13,7 @@ from fenceline.chaos.schedule import resolve_roles
 from fenceline.core.errors import FaultError
 from fenceline.faults.base import make_fault
 from fenceline.faults.network import shapes
-from fenceline.model.event import is_fencing
+from fenceline.model.event import View, is_fencing
 from fenceline.model.totem import Totem
 from fenceline.scenario.context import ScenarioContext
 from fenceline.scenario.step_requirements import injects, needs, plans
@@ -84,7 +84,7 @@ def cleaned_up(context: ScenarioContext) -> None:
 def lost_sight(context: ScenarioContext, other: str, node: str, seconds: str) -> None:
     observer, missing = context.node(other), context.node(node)
     context.await_event(
-        lambda event: event.kind == "quorum" and event.node == observer and missing not in event.data["members"],
+        lambda event: isinstance(event, View) and event.node == observer and missing not in event.members,
         float(seconds),
         f"{observer} to lose sight of {missing}",
     )

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from fenceline.core.clock import paced
-from fenceline.model.event import Event
+from fenceline.model.event import Append, Event
 from fenceline.model.verdict import Harm
 from fenceline.scenario.context import ScenarioContext
 from fenceline.scenario.step_requirements import detects, needs
@@ -18,8 +18,8 @@ def _acknowledged(service: str, count: int):
     record_ids: set[int] = set()
 
     def has_enough(event: Event) -> bool:
-        if event.kind == "append" and event.data["service"] == service and event.data["ok"]:
-            record_ids.add(event.data["id"])
+        if isinstance(event, Append) and event.service == service and event.ok:
+            record_ids.add(event.id)
         return len(record_ids) >= count
 
     return has_enough
@@ -39,7 +39,7 @@ def more_records_acknowledged(context: ScenarioContext, count: str, service: str
     since_ns, has_enough = context.clock.now_ns(), _acknowledged(service, int(count))
     # Records that were sent before this step prove nothing about the time after the fault.
     context.from_now.expect_next_event(
-        lambda event: event.kind == "append" and event.data["sent_ns"] > since_ns and has_enough(event),
+        lambda event: isinstance(event, Append) and event.sent_ns > since_ns and has_enough(event),
         float(seconds),
         f"{count} more acknowledged records of {service}",
     )

@@ -13,7 +13,21 @@ from fenceline.faults.node import lost_power_since
 from fenceline.guest import audit
 from fenceline.judge.registry import INVARIANTS
 from fenceline.machines.protocol import Power
-from fenceline.model.event import Event, good_reply, is_event, is_fencing
+from fenceline.model.event import (
+    Address,
+    Audit,
+    ConsideredFenced,
+    DeviceReply,
+    Event,
+    FaultBegin,
+    Listen,
+    PoweredOn,
+    Request,
+    View,
+    good_reply,
+    is_event,
+    is_fencing,
+)
 from fenceline.model.topology import Daemon
 from fenceline.model.verdict import Harm, Verdict
 from fenceline.scenario.context import ScenarioContext
@@ -38,10 +52,10 @@ def was_already_off(context: ScenarioContext, node: str):
     """
 
     def matches(event: Event) -> bool:
-        if context.cluster.topology.attached and is_event("fenced", target=node)(event):
+        if context.cluster.topology.attached and is_event(ConsideredFenced, target=node)(event):
             # Nothing observes the fence devices, so the cluster's own log has to do.
             return lost_power_since(context.cluster, node, context.moments.when_steps_start_ns)
-        if event.kind != "bmc.done" or event.node != node or not event.data["ok"]:
+        if not isinstance(event, DeviceReply) or event.node != node or not event.ok:
             return False
         power_events = [
             earlier.kind
@@ -58,10 +72,11 @@ def failed_reply(service: str, since_ns: int, kinds: Collection[str] = ("reply",
     consider.
     """
     return lambda event: (
-        event.kind in kinds
-        and event.data["service"] == service
-        and not event.data["ok"]
-        and event.data["sent_ns"] > since_ns
+        isinstance(event, Request)
+        and event.kind in kinds
+        and event.service == service
+        and not event.ok
+        and event.sent_ns > since_ns
     )
 
 
@@ -117,14 +132,14 @@ def _quick_reboot_hint(context: ScenarioContext, service: str) -> str:
         event
         for event in events
         if last_reply
-        and event.kind == "power.on"
-        and event.node == last_reply.data["from"]
+        and isinstance(event, PoweredOn)
+        and event.node == last_reply.sender
         and since_ns < event.t_ns < last_reply.t_ns
     ]
     if last_reply is None or not boots or context.cluster.topology.boot_time:
         return ""
     return (
-        f"; it runs on {last_reply.data['from']}, which started again {(boots[0].t_ns - since_ns) / 1e9:.1f} s after "
+        f"; it runs on {last_reply.sender}, which started again {(boots[0].t_ns - since_ns) / 1e9:.1f} s after "
         "the fault. These machines boot in seconds, whereas servers take minutes: set boot_time: 30s in the "
         "topology to delay them"
     )
@@ -145,14 +160,16 @@ def relocates(context: ScenarioContext, service: str, node: str, seconds: str) -
             f"{service} leaving {name}, where it ran already before the fault",
             start_ns,
         )
-        since_ns = max(since_ns, left.data["sent_ns"])
+        since_ns = max(since_ns, cast(Request, left).sent_ns)
     expect_served_by(context, service, name, float(seconds), since_ns)
 
 
 def _was_serving(context: ScenarioContext, service: str, node: str) -> bool:
     """Return whether ``node`` gave the last good reply before the last fault, and before the last When steps."""
     events, is_served = context.run.log.events()[::-1], _served_by(context, service, -1, node)
-    fault_ns = next((event.t_ns for event in events if event.kind == "fault.begin"), context.moments.fault_injected_ns)
+    fault_ns = next(
+        (event.t_ns for event in events if isinstance(event, FaultBegin)), context.moments.fault_injected_ns
+    )
     replies = list(filter(good_reply(service, -1), events))
     return all(
         next((is_served(reply) for reply in replies if reply.t_ns <= ns), False)
@@ -202,7 +219,7 @@ def answers(context: ScenarioContext, service: str, seconds: str) -> None:
     is_good_reply, responder = good_reply(service, context.moments.fault_injected_ns), _responders(context, service)
     since_fault = context.since_fault
     reply = since_fault.expect_event(
-        lambda event: is_good_reply(event) and not context.faults.is_lost(event.data["from"] or responder(event)),
+        lambda event: is_good_reply(event) and not context.faults.is_lost(event.sender or responder(event)),
         float(seconds),
         f"{service} answering",
     )
@@ -233,9 +250,7 @@ def stays(context: ScenarioContext, service: str, node: str, seconds: str) -> No
         vip = str(settings.required_vip.address)
         context.from_now.expect_no_next_event(
             lambda since: (
-                lambda event: (
-                    event.kind == "address" and event.data["ip"] == vip and event.data["present"] and event.node != name
-                )
+                lambda event: isinstance(event, Address) and event.ip == vip and event.present and event.node != name
             ),
             float(seconds),
             f"{vip} on a node other than {name}",
@@ -253,7 +268,7 @@ def only_answered_by(context: ScenarioContext, service: str, name: str, seconds:
     responder = _responders(context, service)
 
     def is_from_machine(reply: Event) -> bool:
-        return (reply.data["from"] or responder(reply)) == name
+        return isinstance(reply, Request) and (reply.sender or responder(reply)) == name
 
     context.from_now.expect_no_next_event(
         lambda since: lambda event: good_reply(service, since)(event) and not is_from_machine(event),
@@ -282,7 +297,7 @@ def restarted_in_place(context: ScenarioContext, service: str, node: str, second
     settings = context.cluster.topology.services[service]
     daemon = cast(Daemon, settings.daemon)
     context.since_fault.expect_event(
-        is_event("listen", name, port=daemon.port, present=True),
+        is_event(Listen, name, port=daemon.port, present=True),
         float(seconds),
         f"{service}'s daemon restarted on {name}",
     )
@@ -297,7 +312,7 @@ def restarted_in_place(context: ScenarioContext, service: str, node: str, second
 @needs("quorum")
 def loses_quorum(context: ScenarioContext, node: str, seconds: str) -> None:
     name = context.node(node)
-    context.since_fault.expect_event(is_event("quorum", name, quorate=False), float(seconds), f"{name} without quorum")
+    context.since_fault.expect_event(is_event(View, name, quorate=False), float(seconds), f"{name} without quorum")
 
 
 @then("the surviving partition has quorum")
@@ -308,7 +323,7 @@ def survivors_have_quorum(context: ScenarioContext) -> None:
     restarted = {
         event.node
         for event in context.run.log.events()
-        if event.kind == "power.on" and event.t_ns >= context.moments.last_fault_ns
+        if isinstance(event, PoweredOn) and event.t_ns >= context.moments.last_fault_ns
     }
     survivors = [
         node
@@ -415,7 +430,7 @@ def _was_absent(context: ScenarioContext, node: str) -> bool:
         event.t_ns >= context.moments.fault_step_start_ns
         and (
             (event.node == node and event.kind in ("power.off", "power.paused"))
-            or (event.node != node and event.kind == "quorum" and node not in event.data["members"])
+            or (event.node != node and isinstance(event, View) and node not in event.members)
         )
         for event in context.run.log.events()
     )
@@ -463,7 +478,7 @@ def audited(context: ScenarioContext) -> None:
         for node in cluster.topology.cluster_nodes
         if cluster.is_running(node)
     ]
-    context.run.log.record("stack", None, "audit", {node_audit.node: asdict(node_audit) for node_audit in audits})
+    context.run.log.add(Audit(nodes={node_audit.node: asdict(node_audit) for node_audit in audits}))
     problems = [problem for node_audit in audits for problem in node_audit.problems()]
     assert not problems, "; ".join(problems)
 

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from fenceline.model.event import good_reply
+from fenceline.model.event import Append, Ready, Reply, RoutedReply, good_reply
 from fenceline.model.verdict import Harm
 from fenceline.scenario.context import ScenarioContext
 from fenceline.scenario.step_requirements import detects, needs
@@ -17,7 +17,7 @@ _TIMEOUT_PREFIXES = ("no answer within", "connected, but no answer within", "no 
 @detects(Harm.UNANNOUNCED)
 def answers_routed(context: ScenarioContext, service: str, seconds: str) -> None:
     context.since_fault.expect_event(
-        good_reply(service, context.moments.fault_injected_ns, kind="reply.routed"),
+        good_reply(service, context.moments.fault_injected_ns, cls=RoutedReply),
         float(seconds),
         f"{service} answering a client behind a router",
     )
@@ -29,16 +29,16 @@ def answers_routed(context: ScenarioContext, service: str, seconds: str) -> None
 def only_a_pause(context: ScenarioContext, service: str, seconds: str) -> None:
     """Assert that, since the scenario began, the client's file system returned no error and paused only briefly."""
     outage_at_most(context, service, seconds)
-    begin_ns = next(event.t_ns for event in context.run.log.events() if event.kind == "ready")
+    begin_ns = next(event.t_ns for event in context.run.log.events() if isinstance(event, Ready))
     errors = [
         event
         for event in context.run.log.events()
-        if event.kind in ("reply", "append")
-        and not event.data["ok"]
-        and event.data["service"] == service
-        and event.data["sent_ns"] >= begin_ns
-        and not str(event.data["error"]).startswith(_TIMEOUT_PREFIXES)
+        if isinstance(event, Reply | Append)
+        and not event.ok
+        and event.service == service
+        and event.sent_ns >= begin_ns
+        and not str(event.error).startswith(_TIMEOUT_PREFIXES)
     ]
     assert not errors, (
-        f"{len(errors)} requests of {service}'s client ended with an error, the first with {errors[0].data['error']!r}"
+        f"{len(errors)} requests of {service}'s client ended with an error, the first with {errors[0].error!r}"
     )

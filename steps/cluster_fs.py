@@ -6,12 +6,14 @@ A client writes by sending numbered records to a node, which appends them to a s
 
 from __future__ import annotations
 
+from typing import cast
+
 from fenceline.core.errors import Timeout
 from fenceline.faults.admin.commands import ManualFencing
 from fenceline.judge.invariants.cluster_fs_freeze import LOCK_MANAGER_DELAY_NS
 from fenceline.judge.timeline.history import History
 from fenceline.judge.timeline.membership import cluster_fs_losses, unknown_span
-from fenceline.model.event import Event, good_reply
+from fenceline.model.event import Append, Event, FaultBegin, RecordsRead, View, good_reply
 from fenceline.model.verdict import Harm
 from fenceline.scenario.context import ScenarioContext
 from fenceline.scenario.step_requirements import detects
@@ -21,7 +23,7 @@ from fenceline.steps.patterns import phrase, then, when
 
 def written_through(service: str, node: str, since_ns: int):
     """Return a predicate for records of a service that were sent after ``since_ns`` and acknowledged by ``node``."""
-    return good_reply(service, since_ns, node, "append")
+    return good_reply(service, since_ns, node, Append)
 
 
 @when(phrase(r"(?P<count>\d+) records have been acknowledged by <service> on every node within <seconds>"))
@@ -49,16 +51,12 @@ def written_again(context: ScenarioContext, service: str, node: str, seconds: st
     name, topology = context.node(node), context.cluster.topology
 
     def is_loss(event: Event) -> bool:
-        return (
-            event.kind == "quorum"
-            and event.node == name
-            and not set(topology.cluster_nodes) <= set(event.data["members"])
-        )
+        return isinstance(event, View) and event.node == name and not set(topology.cluster_nodes) <= set(event.members)
 
     events = context.run.log.events()
     expects_new_loss = any(
-        event.kind == "fault.begin"
-        and event.data["fault"] != ManualFencing.name
+        isinstance(event, FaultBegin)
+        and event.fault != ManualFencing.name
         and event.t_ns >= context.moments.last_fault_ns
         for event in events
     )
@@ -86,7 +84,7 @@ def frozen(context: ScenarioContext, service: str, node: str, seconds: str) -> N
     """
     name = context.node(node)
     membership_times_ns = [
-        event.t_ns for event in context.run.log.events() if event.kind == "quorum" and event.node == name
+        event.t_ns for event in context.run.log.events() if isinstance(event, View) and event.node == name
     ]
     now_ns = context.clock.now_ns()
     since_ns = max(now_ns, max(membership_times_ns, default=0) + LOCK_MANAGER_DELAY_NS)
@@ -99,17 +97,14 @@ def frozen(context: ScenarioContext, service: str, node: str, seconds: str) -> N
         pass
     else:
         raise AssertionError(
-            f"{service} is not frozen on {name}: record {event.data['id']} was acknowledged "
+            f"{service} is not frozen on {name}: record {cast(Append, event).id} was acknowledged "
             f"{waited:.1f} s after this step began"
         )
     # The absence of acknowledgements proves nothing unless a record was sent to this node.
     attempts = [
         event
         for event in context.run.log.events()
-        if event.kind == "append"
-        and event.data["service"] == service
-        and event.data.get("to") == name
-        and event.t_ns > since_ns
+        if isinstance(event, Append) and event.service == service and event.recipient == name and event.t_ns > since_ns
     ]
     if not attempts:
         raise AssertionError(f"{service}: no record was sent to {name} in these {seconds} s, so nothing froze")
@@ -125,10 +120,10 @@ def froze(context: ScenarioContext) -> None:
         raise AssertionError("no node was lost that had a cluster file system mounted: nothing had to freeze")
     # The absence of acknowledgements proves nothing unless a record was sent.
     if not any(
-        event.kind == "append"
-        and event.data["service"] == service
-        and event.data.get("to") == loss.survivor
-        and event.data["sent_ns"] < unknown_span(history, loss).end_ns
+        isinstance(event, Append)
+        and event.service == service
+        and event.recipient == loss.survivor
+        and event.sent_ns < unknown_span(history, loss).end_ns
         and event.t_ns > loss.seen.t_ns
         for service, loss in losses
         for event in history.events
@@ -145,9 +140,9 @@ def reads_the_same(context: ScenarioContext, service: str) -> None:
     since_ns = context.clock.now_ns()
     context.cluster.append_client.read_back(service)
     read_through = {
-        event.data.get("from")
+        event.sender
         for event in context.run.log.events()
-        if event.kind == "ledger.read" and event.data["service"] == service and event.data["sent_ns"] >= since_ns
+        if isinstance(event, RecordsRead) and event.service == service and event.sent_ns >= since_ns
     }
     missing = [node for node in context.cluster.topology.cluster_nodes if node not in read_through]
     if missing:

@@ -14,7 +14,7 @@ from collections.abc import Callable
 from fenceline.cluster.log_markers import prove_logs
 from fenceline.core.errors import ClusterError, FencelineError, Timeout, Undecided
 from fenceline.guest.ssh import Result
-from fenceline.model.event import Event, is_event
+from fenceline.model.event import CommandRun, LoggedLine, Ready, Tick, events_of, is_event
 from fenceline.scenario.context import ScenarioContext
 from fenceline.scenario.manual_actions import manual_action
 from fenceline.scenario.step_requirements import needs
@@ -32,7 +32,7 @@ def _run(context: ScenarioContext, node: str, command: str) -> Result:
     result = cluster.session(node).run(command, within=_COMMAND_TIMEOUT_S, check=False)
     if result.status < 0:
         raise ClusterError(f"{node}: the connection was lost during `{command}`")
-    context.run.log.record("scenario", node, "command", {"command": command, "status": result.status})
+    context.run.log.add(CommandRun(node=node, command=command, status=result.status))
     return result
 
 
@@ -113,12 +113,14 @@ def output_contains(
     expect_no_problem(context, seconds, what, problem)
 
 
-def _matching_line(context: ScenarioContext, node: str | None, pattern: str) -> Event | None:
+def _matching_line(context: ScenarioContext, node: str | None, pattern: str) -> LoggedLine | None:
     """Return the first line since the cluster was ready that matches ``pattern``, with or without its level."""
     log, regex = context.run.log, re.compile(pattern)
     assert log.node_logs is not None  # the run has begun
-    ready_ns = next(event.t_ns for event in log.events() if event.kind == "ready")
-    lines = log.node_logs.lines.events() + (log.node_logs.drop_notes() if pattern == _DROPPED else [])
+    ready_ns = next(event.t_ns for event in log.events() if isinstance(event, Ready))
+    lines = events_of(LoggedLine, log.node_logs.lines.events()) + (
+        log.node_logs.drop_notes() if pattern == _DROPPED else []
+    )
     recent = (line for line in lines if node in (None, line.node) and line.t_ns >= ready_ns)
     return next((line for line in recent if any(map(regex.search, _forms(line)))), None)
 
@@ -133,9 +135,9 @@ def _require_all_lines(context: ScenarioContext, node: str | None) -> None:
             raise Undecided(f"the log of {name} may be incomplete, because {reason}")
 
 
-def _forms(line: Event) -> list[str]:
-    levels = (f"{level}: " for level in (line.data.get("level"), line.data.get("tag")) if level)
-    return [f"{line.source}: {level}{line.data['line']}" for level in ("", *levels)]
+def _forms(line: LoggedLine) -> list[str]:
+    levels = (f"{level}: " for level in (line.level, line.tag) if level)
+    return [f"{line.source}: {level}{line.line}" for level in ("", *levels)]
 
 
 def _wait_for_lines(context: ScenarioContext, node: str | None) -> list[str]:
@@ -147,8 +149,8 @@ def _wait_for_lines(context: ScenarioContext, node: str | None) -> list[str]:
         with contextlib.suppress(Timeout):
             # The node may be booting, and its first sign of life may have been on its way already.
             within = cluster.boot_deadline
-            first, _ = context.run.log.wait_for(is_event("tick", name), within, "a sign of life", now_ns)
-            has_caught_up = is_event("tick", name, logs_behind=None)
+            first, _ = context.run.log.wait_for(is_event(Tick, name), within, "a sign of life", now_ns)
+            has_caught_up = is_event(Tick, name, logs_behind=False)
             context.run.log.wait_for(has_caught_up, within, "the rest of the log", first.t_ns + 1)
             silent.pop()
     assert context.run.log.node_logs is not None
@@ -182,7 +184,7 @@ def log_does_not_contain(context: ScenarioContext, pattern: str, node: str | Non
     context.wait_for_fault_effects()
     silent = _wait_for_lines(context, name)
     if line := _matching_line(context, name, pattern):
-        raise AssertionError(f"{line.node} logged: {line.source}: {line.data['line']}")
+        raise AssertionError(f"{line.node} logged: {line.source}: {line.line}")
     _require_all_lines(context, name)
     if silent:
         raise Undecided(f"the agent of {silent[0]} does not report or is behind, so its log may be incomplete")

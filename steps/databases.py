@@ -3,25 +3,26 @@
 from __future__ import annotations
 
 from collections.abc import Callable
+from typing import TypeGuard
 
 from fenceline.core.errors import Undecided
 from fenceline.judge.timeline.history import History
 from fenceline.judge.timeline.records import recovery_point
-from fenceline.model.event import Event, is_event
+from fenceline.model.event import Event, FaultBegin, RegisterResult, is_event
 from fenceline.model.verdict import Harm
 from fenceline.scenario.context import ScenarioContext
 from fenceline.scenario.step_requirements import detects, needs
 from fenceline.steps.patterns import phrase, then
 
 
-def _write_through_vip(context: ScenarioContext) -> Callable[[Event], bool]:
-    return is_event("register.result", service=context.service, action="write", result="ok", to=None)
+def _write_through_vip(context: ScenarioContext) -> Callable[[Event], TypeGuard[RegisterResult]]:
+    return is_event(RegisterResult, service=context.service, action="write", result="ok", recipient=None)
 
 
 def _primary_before_fault(context: ScenarioContext) -> str:
     """Return the last node that took a write before the last fault, or before the last When steps if they had none."""
     events, is_write = context.run.log.events(), _write_through_vip(context)
-    faults_ns = (event.t_ns for event in events if event.kind == "fault.begin")
+    faults_ns = (event.t_ns for event in events if isinstance(event, FaultBegin))
     until_ns = max([context.moments.when_steps_start_ns, *faults_ns])
     writers = (event.node for event in reversed(events) if event.t_ns <= until_ns and is_write(event))
     return next(filter(None, writers), None) or context.node("the primary")
@@ -31,7 +32,7 @@ def _write_after_fault(context: ScenarioContext, is_wanted: Callable[[str | None
     """Return a predicate for writes through the VIP that were sent after the fault, and that a wanted node took."""
     is_write = _write_through_vip(context)
     since_ns = context.moments.fault_injected_ns
-    return lambda event: is_write(event) and event.data["sent_ns"] > since_ns and is_wanted(event.node)
+    return lambda event: is_write(event) and event.sent_ns > since_ns and is_wanted(event.node)
 
 
 @then(phrase("a replica is promoted within <seconds>"))
@@ -63,12 +64,12 @@ def follows(context: ScenarioContext, node: str, seconds: str) -> None:
     """Assert that a client of the node reads a value that another node has taken since the fault."""
     name, values = context.node(node), set()
     is_write = _write_after_fault(context, lambda writer: writer not in (None, name))
-    is_read = is_event("register.result", name, service=context.service, action="read", result="ok")
+    is_read = is_event(RegisterResult, name, service=context.service, action="read", result="ok")
 
     def has_replicated(event: Event) -> bool:
-        if is_write(event):
-            values.add(event.data["value"])
-        return is_read(event) and event.data["value"] in values
+        if isinstance(event, RegisterResult) and is_write(event):
+            values.add(event.value)
+        return is_read(event) and event.value in values
 
     context.since_fault.expect_event(has_replicated, float(seconds), f"{name} to return a new write of another node")
 

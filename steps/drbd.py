@@ -9,9 +9,8 @@ from typing import cast
 
 from fenceline.faults.storage.drbd import DrbdSplitBrain, is_in_sync, repair_split_brain, reports_split_brain
 from fenceline.judge import History
-from fenceline.judge.timeline.events import Request
 from fenceline.judge.timeline.records import lost_records
-from fenceline.model.event import is_event
+from fenceline.model.event import DrbdDisk, DrbdHandler, DrbdRole, Request, is_event
 from fenceline.model.verdict import Harm
 from fenceline.scenario.anchors import replica_behind
 from fenceline.scenario.context import ScenarioContext
@@ -54,10 +53,10 @@ def peer_fenced(context: ScenarioContext, drbd: str, seconds: str) -> None:
     """Wait until DRBD's fence-peer handler has made sure that Pacemaker does not promote the peer."""
     context.await_event(
         lambda event: (
-            event.kind == "drbd.helper"
-            and event.data["resource"] == drbd
-            and event.data["helper"] == "fence-peer"
-            and event.data["status"] in _PEER_FENCED
+            isinstance(event, DrbdHandler)
+            and event.resource == drbd
+            and event.helper == "fence-peer"
+            and event.status in _PEER_FENCED
         ),
         float(seconds),
         f"the fence-peer handler of {drbd} to succeed",
@@ -104,7 +103,7 @@ def split_brain_reported(context: ScenarioContext, drbd: str, seconds: str) -> N
 def becomes_primary(context: ScenarioContext, node: str, drbd: str, seconds: str) -> None:
     name = context.node(node)
     context.since_fault.expect_event(
-        is_event("drbd.role", name, resource=drbd, role="Primary"), float(seconds), f"{name} primary of {drbd}"
+        is_event(DrbdRole, name, resource=drbd, role="Primary"), float(seconds), f"{name} primary of {drbd}"
     )
 
 
@@ -114,7 +113,7 @@ def becomes_primary(context: ScenarioContext, node: str, drbd: str, seconds: str
 def not_primary(context: ScenarioContext, node: str, drbd: str, seconds: str) -> None:
     name = context.node(node)
     context.since_when_steps.expect_no_event(
-        is_event("drbd.role", name, resource=drbd, role="Primary"), float(seconds), f"{name} became primary of {drbd}"
+        is_event(DrbdRole, name, resource=drbd, role="Primary"), float(seconds), f"{name} became primary of {drbd}"
     )
 
 
@@ -123,7 +122,7 @@ def not_primary(context: ScenarioContext, node: str, drbd: str, seconds: str) ->
 def is_outdated(context: ScenarioContext, drbd: str, node: str, seconds: str) -> None:
     name = context.node(node)
     context.since_fault.expect_event(
-        is_event("drbd.disk", name, resource=drbd, disk="Outdated"),
+        is_event(DrbdDisk, name, resource=drbd, disk="Outdated"),
         float(seconds),
         f"{name}'s replica of {drbd} outdated",
     )
@@ -148,6 +147,6 @@ def lost_at_most(context: ScenarioContext, count: str, service: str) -> None:
 @then(phrase(r"every acknowledged record of <service> that is lost was written by <node>"))
 def lost_by(context: ScenarioContext, service: str, node: str) -> None:
     name, lost = context.node(node), _read_lost_records(context, service)
-    others = sorted({str(event.data.get("from")) for event in lost} - {name})
+    others = sorted({str(event.sender) for event in lost} - {name})
     assert lost, f"no acknowledged record of {service} is lost"
     assert not others, f"of {len(lost)} lost records of {service} some were acknowledged by {', '.join(others)}"

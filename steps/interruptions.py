@@ -7,7 +7,7 @@ from collections.abc import Iterator
 from fenceline.core.errors import Undecided
 from fenceline.judge.timeline.host_load import host_delay_s
 from fenceline.judge.timeline.intervals import Span
-from fenceline.model.event import Event
+from fenceline.model.event import Address, Event, Listen, Mount, PoweredOff, Reply, Request, is_baseline
 from fenceline.model.topology import Service
 from fenceline.model.verdict import Harm
 from fenceline.scenario.context import ScenarioContext
@@ -63,18 +63,16 @@ def _changes(context: ScenarioContext, service: str) -> Iterator[tuple[int, str,
         if resource is not None:
             # A standby that has just booted reports resources as absent that it never had. That is not a change.
             # Nor is a "baseline" event, which only repeats the current state at the start of a log.
-            is_change = not event.data.get("baseline") and (
-                _is_present(event) or was_present.get((event.node, resource), True)
-            )
+            is_change = not is_baseline(event) and (_is_present(event) or was_present.get((event.node, resource), True))
             was_present[event.node, resource] = _is_present(event)
-        elif event.kind == "power.off" and event.t_ns < since_ns:
+        elif isinstance(event, PoweredOff) and event.t_ns < since_ns:
             was_present |= {key: False for key in was_present if key[0] == event.node}
         if event.t_ns < since_ns:
             continue
-        if is_unanswered(event):
-            yield event.data["sent_ns"], f"a client got no answer ({event.data['error']})", event.t_ns
-        elif event.kind == "reply" and event.data["service"] == service and event.data["ok"]:
-            serving_nodes.add(event.data["from"])
+        if isinstance(event, Request) and is_unanswered(event):
+            yield event.sent_ns, f"a client got no answer ({event.error})", event.t_ns
+        elif isinstance(event, Reply) and event.service == service and event.ok:
+            serving_nodes.add(event.sender)
             if len(serving_nodes) > 1 and settings.active == "one" and not settings.real_servers:
                 yield event.t_ns, f"answers came from {', '.join(sorted(map(str, serving_nodes)))}", event.t_ns
         # count only changes that certainly came after the When step, given their timestamps' error bounds
@@ -84,20 +82,20 @@ def _changes(context: ScenarioContext, service: str) -> Iterator[tuple[int, str,
 
 def _affected_resource(settings: Service, event: Event) -> str | None:
     """Return a description of the service's mount, VIP or application if the event is about it; otherwise None."""
-    if event.kind == "mount" and settings.filesystem and event.data["mountpoint"] == settings.filesystem.mountpoint:
+    if isinstance(event, Mount) and settings.filesystem and event.mountpoint == settings.filesystem.mountpoint:
         return f"the mount of {settings.filesystem.mountpoint}"
-    if event.kind == "address" and settings.vip and event.data["ip"] == str(settings.vip.address):
+    if isinstance(event, Address) and settings.vip and event.ip == str(settings.vip.address):
         return f"the address {settings.vip.address}"
     # A proxy runs on every director, so its restart on a standby interrupts no client.
     if (
-        event.kind == "listen"
+        isinstance(event, Listen)
         and settings.daemon
         and not settings.real_servers
-        and (event.data["port"] == settings.daemon.port)
+        and (event.port == settings.daemon.port)
     ):
         return f"the daemon on port {settings.daemon.port}"
     return None
 
 
 def _is_present(event: Event) -> bool:
-    return bool(event.data["mounted"] if event.kind == "mount" else event.data["present"])
+    return event.mounted if isinstance(event, Mount) else isinstance(event, Address | Listen) and event.present

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from fenceline.model.event import is_event
+from fenceline.model.event import DuplicateAddress, is_event
 from fenceline.scenario.context import ScenarioContext
 from fenceline.scenario.step_requirements import needs
 from fenceline.steps.patterns import phrase, then
@@ -12,12 +12,12 @@ from fenceline.steps.patterns import phrase, then
 @needs("IPv6")
 def detection_fails(context: ScenarioContext, node: str, seconds: str) -> None:
     name = context.node(node)
-    context.since_fault.expect_event(is_event("dad.failed", name), float(seconds), f"{name} to find its VIP taken")
+    context.since_fault.expect_event(is_event(DuplicateAddress, name), float(seconds), f"{name} to find its VIP taken")
 
 
 @then("duplicate address detection never failed")
 @needs("IPv6")
 def detection_never_failed(context: ScenarioContext) -> None:
     context.wait_for_fault_effects()
-    failure = next(filter(is_event("dad.failed"), context.run.log.events()), None)
-    assert failure is None, f"{failure.node} could not use {failure.data['ip']}, because another host had it"
+    failure = next(filter(is_event(DuplicateAddress), context.run.log.events()), None)
+    assert failure is None, f"{failure.node} could not use {failure.ip}, because another host had it"

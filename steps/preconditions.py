@@ -7,6 +7,7 @@ import yaml
 from fenceline.core.errors import FaultError
 from fenceline.judge.registry import INVARIANTS
 from fenceline.model.documents import parse_yaml
+from fenceline.model.event import Expectation
 from fenceline.scenario.context import ScenarioContext
 from fenceline.steps.patterns import given, phrase
 
@@ -38,12 +39,12 @@ def violation_allowed(context: ScenarioContext, invariant: str) -> None:
     _expect_violation(context, invariant, always=False)
 
 
-def _expect_violation(context: ScenarioContext, invariant: str, **options: bool) -> None:
+def _expect_violation(context: ScenarioContext, invariant: str, always: bool = True) -> None:
     if invariant not in INVARIANTS:
         raise FaultError(INVARIANTS.unknown_message(invariant))
-    context.run.log.record("scenario", None, "expect", {"break": invariant, **options})
+    context.run.log.add(Expectation(invariant=invariant, always=always))
 
 
 @given(phrase(r"an outage of <service> is expected: (?P<why>.+)"))
 def outage_expected(context: ScenarioContext, service: str, why: str) -> None:
-    context.run.log.record("scenario", None, "expect", {"outage": service, "why": why})
+    context.run.log.add(Expectation(outage=service, why=why))

@@ -26,7 +26,7 @@ from benchmarks.attach.cases import GOOD, KNOWN_BAD, NFS, VRRP, Case
 from benchmarks.attach.site import Site, running_site
 from fenceline.judge import judge, judge_folder, load_run
 from fenceline.model.addressing import address
-from fenceline.model.event import Event
+from fenceline.model.event import Event, FaultBegin, FaultInjected, PoweredOff, PoweredOn, Reply, Thinned
 from fenceline.model.topology import Topology
 from fenceline.model.verdict import Incident, Judgement, Verdict
 
@@ -35,7 +35,7 @@ _SCENARIO_TIMEOUT_S = 600
 #: What only the controller knows, apart from its faults.
 _CONTROLLER_KINDS = (
     *("power.paused", "power.resumed", "link.down", "link.up"),
-    *("ready", "expect", "command", "manual", "healing", "whole", "scenario.end"),
+    *("ready", "expect", "command", "manual", "healing", "recovery", "scenario.end"),
 )
 #: The events that hold until the next of their kind, and the keys that say what each is about.
 _STATE_KINDS = (
@@ -106,7 +106,7 @@ def _state_at(events: Sequence[Event], ns: int) -> list[Event]:
     """Return the latest report before ``ns`` on each thing that a node has, as the baseline of a log from ``ns`` on."""
     latest: dict[tuple[object, ...], Event] = {}
     for event in events:
-        if event.t_ns < ns and event.kind == "power.on":
+        if event.t_ns < ns and isinstance(event, PoweredOn):
             latest = {key: report for key, report in latest.items() if report.node != event.node}
         if event.t_ns < ns and event.kind in _STATE_KINDS:
             latest[event.node, event.kind, *map(event.data.get, _STATE_KEYS)] = event
@@ -117,25 +117,24 @@ def _excerpt(events: Sequence[Event], start_ns: int, end_ns: int) -> list[Event]
     """Return a part of the log of `fenceline up` as a log of its own."""
     excerpt = _state_at(events, start_ns) + [event for event in events if start_ns <= event.t_ns <= end_ns]
     # That log omits repetitions. A "quiet" event stands for those since its ``since_ns``.
-    quiet_periods = (event for event in events if event.kind == "quiet" and event.data["since_ns"] <= end_ns)
+    quiet_periods = (event for event in events if isinstance(event, Thinned) and event.since_ns <= end_ns)
     for quiet in (event for event in quiet_periods if event.t_ns > end_ns - _TICK_NS):
-        excerpt += [Event(end_ns, "guest", node, "tick", {}) for node in quiet.data["nodes"]]
-        excerpt += [event for event in _state_at(events, end_ns) if event.kind == "reply"]
+        excerpt += [Event(end_ns, "guest", node, "tick", {}) for node in quiet.nodes]
+        excerpt += [event for event in _state_at(events, end_ns) if isinstance(event, Reply)]
         excerpt.append(replace(quiet, t_ns=end_ns))
     return excerpt
 
 
 def _without_own_fencing(own_events: Sequence[Event], events: Sequence[Event]) -> Iterator[Event]:
     """Yield ``own_events``, in which the power cuts of the attached run's ``events`` are no longer a fencing."""
-    injected_ns = {event.data["id"]: event.t_ns for event in events if event.kind == "fault.injected"}
-    begins = [event for event in events if event.kind == "fault.begin" and event.data["fault"] in _POWER_CUTS]
+    injected_ns = {event.id: event.t_ns for event in events if isinstance(event, FaultInjected)}
+    begins = [event for event in events if isinstance(event, FaultBegin) and event.fault in _POWER_CUTS]
     for event in own_events:
         is_cut = any(
-            event.node in begin.data["targets"] and begin.t_ns <= event.t_ns <= injected_ns.get(begin.data["id"], 0)
-            for begin in begins
+            event.node in begin.targets and begin.t_ns <= event.t_ns <= injected_ns.get(begin.id, 0) for begin in begins
         )
         if not (is_cut and event.source == "bmc"):
-            yield replace(event, data={"why": "power_off"}) if is_cut and event.kind == "power.off" else event
+            yield replace(event, data={"why": "power_off"}) if is_cut and isinstance(event, PoweredOff) else event
 
 
 def ground_truth(own_events: Sequence[Event], topology: Topology, attached_run: Path) -> Judgement:

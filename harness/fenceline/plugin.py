@@ -31,6 +31,7 @@ from fenceline.core.lock import mark_in_use
 from fenceline.core.project import KEEP_DAYS_INI
 from fenceline.core.repetition import REPETITION_PARAMETER, repetition_seed
 from fenceline.machines.supported_host import platform_problem, require_supported_host
+from fenceline.model.event import Step
 from fenceline.model.verdict import Verdict
 from fenceline.scenario.feature_file import FeatureFile, collect, group_by_cluster
 from fenceline.scenario.gates import Gate, GateChecker, gates_of, option_gates
@@ -58,7 +59,8 @@ from fenceline.scenario.result_output import (
 from fenceline.scenario.session_summary import RUN_FOLDER, SessionSummary
 
 if TYPE_CHECKING:
-    from pytest_bdd.parser import Scenario, Step
+    from pytest_bdd.parser import Scenario
+    from pytest_bdd.parser import Step as GherkinStep
 
     from fenceline.faults.requirements import Environment
     from fenceline.scenario.context import ScenarioContext
@@ -706,16 +708,16 @@ def _check_fault_requirements(config: pytest.Config, scenario: Scenario) -> None
         raise NotJudged("; ".join(problems))
 
 
-def pytest_bdd_before_step(request: pytest.FixtureRequest, step: Step) -> None:
+def pytest_bdd_before_step(request: pytest.FixtureRequest, step: GherkinStep) -> None:
     _record_step(request, step, "begin")
 
 
-def pytest_bdd_after_step(request: pytest.FixtureRequest, step: Step) -> None:
+def pytest_bdd_after_step(request: pytest.FixtureRequest, step: GherkinStep) -> None:
     _record_step(request, step, "passed")
 
 
 def pytest_bdd_step_error(
-    request: pytest.FixtureRequest, step: Step, step_func: Callable, exception: BaseException
+    request: pytest.FixtureRequest, step: GherkinStep, step_func: Callable, exception: BaseException
 ) -> None:
     from fenceline.scenario.step_requirements import detected_harm
 
@@ -732,14 +734,14 @@ def pytest_bdd_step_error(
 
 
 def _record_step(
-    request: pytest.FixtureRequest, step: Step, status: str, error: str | None = None, **data: object
+    request: pytest.FixtureRequest, step: GherkinStep, status: str, error: str | None = None, harm: str | None = None
 ) -> None:
     context = request.node.stash.get(_CONTEXT, None)
     if context is None:
         return
     if context.run.topology is not None:  # until the run begins, the log is that of an earlier run or of a template
         text = f"{step.keyword} {step.name}".strip()
-        context.run.log.record("scenario", None, "step", {"text": text, "status": status, "error": error} | data)
+        context.run.log.add(Step(text=text, status=status, error=error, harm=harm))
     if status == "begin":
         context.moments.mark_step_start(step.type)
         context.progress(f"{step.keyword} {step.name}")

@@ -124,7 +124,7 @@ def test_a_fenced_node_is_not_started_before_the_healing():
 
 def started_by_hand(at_s):
     log = green().add(at_s, "scenario", A, "manual", action="start").add(21, "scenario", None, "healing", faults=[])
-    return log.add(22, "scenario", None, "whole", seconds=1, within=60, problems=[])
+    return log.add(22, "scenario", None, "recovery", seconds=1, within=60, problems=[])
 
 
 @pytest.mark.parametrize(("at_s", "verdict"), [(9, Verdict.UNKNOWN), (14, Verdict.PASS)])

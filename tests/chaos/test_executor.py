@@ -78,7 +78,7 @@ def record_reply(context, node: str) -> None:
         "client",
         node,
         "reply",
-        {"service": "web", "ok": True, "sent_ns": context.clock.now_ns(), "from": node, "status": 200, "error": None},
+        {"service": "web", "ok": True, "sent_ns": context.clock.now_ns(), "sender": node, "status": 200, "error": None},
     )
 
 

@@ -22,7 +22,7 @@ def at(seconds, kind, **data):
 def fault(number, seconds, name, **parameters):
     """Return the events of a fault that is confirmed half a second after it begins."""
     return [
-        at(seconds, "fault.begin", id=number, fault=name, params=asdict(make_fault(name, **parameters)), cost={}),
+        at(seconds, "fault.begin", id=number, fault=name, params=asdict(make_fault(name, **parameters)), impact={}),
         at(seconds + 0.1, "fault.injected", id=number),
         at(seconds + 0.5, "fault.confirmed", id=number),
     ]
@@ -33,7 +33,7 @@ EVENTS = [
     READY,
     *fault(1, 11, "network-cut", node="rs-01", networks="heartbeat"),
     at(15.5, "fault.healed", id=1),
-    at(16, "fault.begin", id=2, fault="hang", params={"node": "rs-01"}, cost={}),
+    at(16, "fault.begin", id=2, fault="hang", params={"node": "rs-01"}, impact={}),
     at(16, "fault.unconfirmed", id=2, reason="refused"),
     *fault(3, 17.25, "power-off", node="rs-02"),
     at(29.75, "healing"),

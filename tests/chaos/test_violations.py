@@ -38,11 +38,11 @@ class Run:
         return self
 
     def serves(self, at_s: float, node: str) -> Run:
-        return self.add(at_s, node, "reply", service="web", ok=True, sent_ns=self.START_NS, **{"from": node})
+        return self.add(at_s, node, "reply", service="web", ok=True, sent_ns=self.START_NS, sender=node)
 
     def fault(self, name: str, at_s: float, until_s: float = 199, stages=("injected", "confirmed"), **params) -> Run:
         number, targets = len(self.events), [params["node"]] if "node" in params else []
-        self.add(at_s, None, "fault.begin", id=number, fault=name, targets=targets, params=params, cost={})
+        self.add(at_s, None, "fault.begin", id=number, fault=name, targets=targets, params=params, impact={})
         for stage in stages:
             self.add(at_s, None, f"fault.{stage}", id=number)
         return self.add(until_s, None, "fault.healed", id=number)

@@ -84,7 +84,7 @@ def test_the_wait_ends_at_once_and_the_run_is_invalid(tmp_path):
 def test_a_service_that_never_answers_is_reported_with_the_error_of_its_last_probe(tmp_path):
     with make_cluster(FINAL, tmp_path) as cluster:
         cluster.client.services, cluster.answering["orders"] = ("orders",), False
-        reply = {"service": "orders", "ok": False, "sent_ns": 0, "from": None, "status": 429, "error": "status 429"}
+        reply = {"service": "orders", "ok": False, "sent_ns": 0, "sender": None, "status": 429, "error": "status 429"}
         cluster.log.record("client", None, "reply", reply)
         with pytest.raises(ClusterError, match="the last probe of orders: status 429"):
             Waits(cluster).healthy(5)

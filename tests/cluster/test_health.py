@@ -212,7 +212,7 @@ def test_an_overloaded_host_is_reported(cluster, monkeypatch, waited, is_reporte
     """On an overloaded host every agent times out, and the error must say why."""
 
     def problems():
-        cluster.log.record("host", None, "host.waited", {"over": 0.2, "seconds": {"rs-01": waited}})
+        cluster.log.record("host", None, "host.waited", {"period_s": 0.2, "waits_s": {"rs-01": waited}})
         return ["web-vip is Started (failed)"]
 
     monkeypatch.setattr(cluster, "problems", problems, raising=False)

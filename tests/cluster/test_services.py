@@ -35,7 +35,7 @@ def answers(cluster, node, service="web", ok=True):
                 "service": service,
                 "ok": ok,
                 "sent_ns": cluster.clock.now_ns(),
-                "from": node,
+                "sender": node,
                 "status": 200,
                 "error": None,
             },
@@ -56,7 +56,14 @@ def test_an_earlier_reply_is_ignored(cluster):
         "client",
         "rs-01",
         "reply",
-        {"service": "web", "ok": True, "sent_ns": cluster.clock.ago(1), "from": "rs-01", "status": 200, "error": None},
+        {
+            "service": "web",
+            "ok": True,
+            "sent_ns": cluster.clock.ago(1),
+            "sender": "rs-01",
+            "status": 200,
+            "error": None,
+        },
     )
     with answers(cluster, "rs-02"):
         assert cluster.services.serving("web") == "rs-02"

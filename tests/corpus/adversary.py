@@ -26,12 +26,11 @@ from fenceline.faults import make_fault
 from fenceline.judge import INVARIANTS, History, check, judge
 from fenceline.judge.exemptions.downtime import counted_downtime
 from fenceline.judge.exemptions.registry import EXEMPTIONS
-from fenceline.judge.timeline.events import View
 from fenceline.judge.timeline.incidents import incidents
 from fenceline.judge.timeline.intervals import FOREVER, Span, to_ns
 from fenceline.judge.timeline.resources import all_resource_keys
 from fenceline.model.common_impacts import services_slowed
-from fenceline.model.event import Event
+from fenceline.model.event import Event, View
 from fenceline.model.impact import Impact
 from fenceline.model.topology import Topology
 from fenceline.model.verdict import Judgement, Verdict
@@ -95,7 +94,7 @@ def attack(archive: Path) -> Results:
     """Run all attacks on one run of the corpus."""
     events, topology = runs.load(archive)
     # An expected violation would turn FAIL into PASS.
-    events = [event for event in events if not (event.kind == "expect" and "break" in event.data)]
+    events = [event for event in events if not (event.kind == "expect" and "invariant" in event.data)]
     results, judgement = Results(), judge(events, topology)
     results.defects += (f"{archive.name}: {text}" for text in flattering_figures(events, topology, judgement))
     results.needed.update(set(_needed_exemptions(events, topology, judgement)))
@@ -156,7 +155,7 @@ def _with_room(events: list[Event], topology: Topology) -> list[Event]:
     """Return the log with fewer repetitions, and with steady state before the first fault and after the recovery."""
     events = thinned(events)
     if all(service.active == "one" for service in topology.services.values()):  # otherwise only writes count
-        for kind in ("whole", "ready"):
+        for kind in ("recovery", "ready"):
             events = stretched(events, kind, _ROOM_S) if any(event.kind == kind for event in events) else events
     return events
 
@@ -185,7 +184,7 @@ def _mutations(span: LogSpan, judgement: Judgement, random: Random) -> Iterator[
 def _unanswered(events: Iterable[Event], service: str, span: Span) -> Iterator[Event]:
     for event in events:
         is_hit = event.kind == "reply" and event.data["service"] == service and event.t_ns in span
-        yield replace(event, node=None, data=event.data | {"ok": False, "from": None}) if is_hit else event
+        yield replace(event, node=None, data=event.data | {"ok": False, "sender": None}) if is_hit else event
 
 
 # -- changes that must not excuse downtime --
@@ -243,7 +242,7 @@ def _redeclared(events: list[Event], topology: Topology) -> list[Event]:
             impact = make_fault(begin.data["fault"], **begin.data["params"]).impact(topology)
         except FencelineError:  # a command, or a fault of an older version
             return begin
-        return replace(begin, data=begin.data | {"cost": impact.as_dict()})
+        return replace(begin, data=begin.data | {"impact": impact.as_dict()})
 
     return [redeclared(event) if event.kind == "fault.begin" else event for event in events]
 
@@ -318,7 +317,7 @@ def earlier_reboot(events: list[Event], topology: Topology) -> Log | None:
 
 
 def _fault(t_ns: int, targets: tuple[str, ...], impact: Impact, **ending: object) -> list[Event]:
-    begin = {"id": "added", "fault": "added", "targets": list(targets), "cost": impact.as_dict(), **ending}
+    begin = {"id": "added", "fault": "added", "targets": list(targets), "impact": impact.as_dict(), **ending}
     stages = (Event(t_ns, "fault", None, kind, {"id": "added"}) for kind in ("fault.injected", "fault.confirmed"))
     return [Event(t_ns, "fault", None, "fault.begin", begin), *stages]
 

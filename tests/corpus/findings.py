@@ -28,7 +28,7 @@ def summarize(paths: Sequence[Path]) -> CampaignSummary:
 def _episode(number: int, path: Path) -> Episode:
     events, topology = load_run(path) if path.is_dir() else runs.load(path)
     # An episode expects no violation, but a known-bad scenario does.
-    events = [event for event in events if not (event.kind == "expect" and "break" in event.data)]
+    events = [event for event in events if not (event.kind == "expect" and "invariant" in event.data)]
     judgement = judge(events, topology)
     violations = violations_of(judgement, events, topology) if judgement.verdict is Verdict.FAIL else ()
     broken = tuple(dict.fromkeys(violation.invariant for violation in violations))

@@ -23,7 +23,7 @@ def down_intervals(events: list[dict]) -> dict[str, list[tuple[int, int]]]:
         data = event["data"]
         if event["kind"] in ("reply", "append") and ready < data["sent_ns"] <= end:
             has_failed = not data["ok"] or event["t_ns"] - data["sent_ns"] > SECOND
-            clients[data["service"], event["kind"]][data.get("to")].append((data["sent_ns"], has_failed))
+            clients[data["service"], event["kind"]][data.get("recipient")].append((data["sent_ns"], has_failed))
     down = defaultdict(list)
     for (service, _), by_address in clients.items():
         failed = [

@@ -151,6 +151,6 @@ def test_commands_run_on_the_node_with_the_vip_and_only_success_acknowledges(pro
         client.stop()
         assert client.read_back("orders")
         first, second, read = (event.data for event in cluster.log.events() if event.source == "client")
-    assert (first["ok"], first["from"], second["ok"]) == (True, "node2", False)
+    assert (first["ok"], first["sender"], second["ok"]) == (True, "node2", False)
     assert "refused" in second["error"]
     assert read["records"] == [[1, None, None]]

@@ -121,7 +121,7 @@ def test_software_that_keeps_running_is_an_error(systemd_cluster):
     systemd_cluster.deaf = {OTHER}
     with pytest.raises(FaultError, match="for the cluster software of rs-02 to stop"):
         systemd_cluster.faults.inject(make_fault("software-stop", nodes=(NODE, OTHER)))
-    assert systemd_cluster.log.events()[-1].data["undone"]
+    assert systemd_cluster.log.events()[-1].data["was_ignored"]
 
 
 def test_unreachable_node_leaves_the_stop_unknown(systemd_cluster):
@@ -135,7 +135,7 @@ def test_unreachable_node_leaves_the_stop_unknown(systemd_cluster):
         systemd_cluster.faults.inject(make_fault("software-stop", nodes=(OTHER,)))
     assert (
         systemd_cluster.log.events()[-1].kind == "fault.unconfirmed"
-        and "undone" not in systemd_cluster.log.events()[-1].data
+        and "was_ignored" not in systemd_cluster.log.events()[-1].data
     )
 
 

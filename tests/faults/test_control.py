@@ -77,7 +77,7 @@ def test_fault_lifecycle(cluster):
         "fault": "trouble",
         "targets": ["rs-01"],
         "params": {"bad": ""},
-        "cost": {"disturbed": ["web"]},
+        "impact": {"disturbed": ["web"]},
     }
     assert fault_events(cluster)[2][1]["evidence"] == active.evidence
     assert cluster.faults.active == [] and active.healed
@@ -205,7 +205,7 @@ PINGED = {"stack": {"ping": {"hosts": ["client"], "dampen": "10s", "monitor": "2
         ("stun-again", {"node": "rs-01"}, None, {}),  # a fenced node is paused again
         ("disk-full", {"node": "rs-01"}, None, {}),  # the filler file survives a reboot
         ("ping-lost", {"pinged": "client"}, {"stack": {"ping": None}}, {}),
-        ("ping-lost", {"pinged": "client"}, PINGED, {"borne_s": 6}),
+        ("ping-lost", {"pinged": "client"}, PINGED, {"tolerated_s": 6}),
     ],
 )
 def test_begin_event_says_how_the_fault_ends(name, parameters, changes, wanted):

@@ -488,7 +488,7 @@ def test_standby_of_a_node_that_the_cluster_does_not_list(cluster):
 
 
 @pytest.mark.parametrize(
-    ("name", "key", "value", "undone"),
+    ("name", "key", "value", "was_ignored"),
     [("maintenance", "maintenance-mode", "true", "false"), ("fencing-off", "stonith-enabled", "false", "true")],
 )
 def test_cluster_property_is_set_and_restored(cluster, name, key, value, undone):

@@ -60,7 +60,7 @@ def outage(roles: RoleMap, fault, seconds: int, fenced: str | None = None) -> li
     def add(t, source, node, kind, /, **data):
         events.append(Event(round((1000 + t) * SECOND), source, node, kind, data, 0))
 
-    add(0, "scenario", None, "scenario.begin", name="x", feature="x", tags=[], seed=1)
+    add(0, "scenario", None, "scenario.begin", version=1, name="x", origin="x", tags=[], seed=1)
     add(1, "scenario", None, "ready", service=roles.service)
     add(
         4,
@@ -71,7 +71,7 @@ def outage(roles: RoleMap, fault, seconds: int, fenced: str | None = None) -> li
         fault=fault.name,
         targets=list(fault.targets),
         params=dataclasses.asdict(fault),
-        cost=fault.impact(roles.topology).as_dict(),
+        impact=fault.impact(roles.topology).as_dict(),
     )
     if fenced:
         add(0, "machine", fenced, "power.on")
@@ -94,7 +94,7 @@ def outage(roles: RoleMap, fault, seconds: int, fenced: str | None = None) -> li
                 error=None,
                 sent_ns=(1000 + step) * SECOND,
                 **more,
-                **{"from": owner if ok else None},
+                sender=owner if ok else None,
             )
     add(back + 3, "scenario", None, "scenario.end")
     return events

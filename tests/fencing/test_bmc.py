@@ -68,7 +68,7 @@ def test_off_cuts_the_power_of_this_node_only_and_is_logged(bench):
     assert bench.machines[FIRST].calls == ["power_off fence"]
     assert bench.machines[OTHER].calls == []
     assert bench.reported("bmc.request") == [
-        (FIRST, {"action": "off", "from": bench.reported("bmc.request")[0][1]["from"]})
+        (FIRST, {"action": "off", "sender": bench.reported("bmc.request")[0][1]["sender"]})
     ]
     assert bench.reported("bmc.done") == [(FIRST, {"action": "off", "ok": True, "error": None})]
 

@@ -31,7 +31,7 @@ class Episode(Log):
         #: For each node, (time, whether it runs from then on).
         self.run_changes = {node: [(0.0, True)] for node in topology.service_nodes}
         self.fault_count = 0
-        self.add(0, "scenario", None, "scenario.begin", name="a test", feature="x", tags=[], seed=1)
+        self.add(0, "scenario", None, "scenario.begin", version=1, name="a test", origin="x", tags=[], seed=1)
         self.add(
             0.005,
             "wire",
@@ -146,7 +146,7 @@ class Episode(Log):
         """Record the recovery check, and end the log a little later."""
         end = end or recovered_at + 10
         self.add(recovered_at - 5, "scenario", None, "healing", faults=[])
-        self.add(recovered_at, "scenario", None, "whole", seconds=5.0, within=240, problems=[])
+        self.add(recovered_at, "scenario", None, "recovery", seconds=5.0, within=240, problems=[])
         for node, run_changes in self.run_changes.items():
             for (begin, is_running), (until, _) in pairwise([*run_changes, (end, False)]):
                 if is_running:
@@ -170,7 +170,7 @@ class Episode(Log):
                     ok=node is not None,
                     sent_ns=ns(sent),
                     error=None if node else "no answer",
-                    **{"from": node},
+                    sender=node,
                 )
 
     def failed_checks(self) -> set[str]:

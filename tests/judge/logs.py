@@ -110,7 +110,7 @@ class Log:
         self, sent: float, number: int, node: str | None, ok: bool = True, took: float = 0.01, to: str | None = None
     ) -> Log:
         node = node if ok else None
-        target_data = {"to": to} if to else {}
+        target_data = {"recipient": to} if to else {}
         return self.add(
             sent + took,
             "client",
@@ -121,7 +121,7 @@ class Log:
             ok=ok,
             sent_ns=ns(sent),
             error=None if ok else "no answer within 2 s",
-            **{"from": node},
+            sender=node,
             **target_data,
         )
 
@@ -134,7 +134,7 @@ class Log:
             service="web",
             sent_ns=ns(t - 0.01),
             records=list(records),
-            **{"from": node},
+            sender=node,
         )
 
     def vip(self, t: float, node: str, present: bool = True, late: float = 0.02) -> Log:
@@ -177,7 +177,7 @@ class Log:
         return self.add(t, "wire", None, "wire.watch", addresses=[VIP])
 
     def bmc(self, t: float, node: str, action: str = "reset", took: float = 0.1, ok: bool = True) -> Log:
-        self.add(t, "bmc", node, "bmc.request", action=action, **{"from": "10.71.4.12"})
+        self.add(t, "bmc", node, "bmc.request", action=action, sender="10.71.4.12")
         return self.add(t + took, "bmc", node, "bmc.done", action=action, ok=ok, error=None if ok else "no")
 
     def fault(
@@ -199,7 +199,7 @@ class Log:
         """
         if impact is None:
             impact = impact_of(self.topology, name, targets, params)
-        ending_data = dict(ending or {}) | {"cost": impact.as_dict()}  # the event key of the impact is "cost"
+        ending_data = dict(ending or {}) | {"impact": impact.as_dict()}  # the event key of the impact is "cost"
         self.add(
             t, "fault", None, "fault.begin", id=id, fault=name, targets=list(targets), params=params, **ending_data
         )
@@ -236,7 +236,7 @@ class Log:
             sent_ns=ns(sent),
             status=200 if ok else None,
             error=None if ok else "no connection within 1 s",
-            **{"from": node},
+            sender=node,
         )
 
     def routed_replies(self, begin: float, end: float, node: str | None, took: float | None = None) -> Log:
@@ -257,7 +257,7 @@ class Log:
                 sent_ns=ns(sent),
                 status=200 if node else None,
                 error=None if node else "no connection within 1 s",
-                **{"from": node},
+                sender=node,
             )
         return self
 
@@ -268,11 +268,11 @@ class Log:
         return self.add(t, "scenario", None, "scenario.end")
 
     def expect_break(self, name: str) -> Log:
-        return self.add(0.3, "scenario", None, "expect", **{"break": name})
+        return self.add(0.3, "scenario", None, "expect", invariant=name)
 
     def baseline(self, owner: str = A) -> Log:
         """Add a cluster that is up at 0 s, with the service on ``owner``."""
-        self.add(0, "scenario", None, "scenario.begin", name="a test", feature="x", tags=[], seed=1)
+        self.add(0, "scenario", None, "scenario.begin", version=1, name="a test", origin="x", tags=[], seed=1)
         for node in self.topology.nodes:
             self.power(0, node, "on", baseline=True)
         members = self.topology.cluster_nodes

@@ -35,7 +35,7 @@ def operation(
     action: str, sent_ns: int, value: int | None, client: int = 0, to: str | None = None, **data: Any
 ) -> dict[str, Any]:
     """Return the data of a ``register.result`` event."""
-    request = {"service": "web", "client": client, "to": to, "action": action, "key": 1, "sent_ns": sent_ns}
+    request = {"service": "web", "client": client, "recipient": to, "action": action, "key": 1, "sent_ns": sent_ns}
     return request | {"value": value, "result": "ok", "error": None} | data
 
 

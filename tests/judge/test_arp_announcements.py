@@ -137,7 +137,7 @@ def test_a_good_run_passes():
 
 def test_host_delay_makes_a_late_announcement_unknown_only_if_it_explains_it():
     def waited(log, seconds):
-        return log.add(13, "host", None, "host.waited", over=3.0, seconds={B: seconds})
+        return log.add(13, "host", None, "host.waited", period_s=3.0, waits_s={B: seconds})
 
     assert waited(base().arp_sent(13.5, B), 2.5).end(40).check(CHECK).verdict is UNKNOWN
     assert waited(base().arp_sent(13.5, B), 0.5).end(40).check(CHECK).verdict is FAIL

@@ -24,17 +24,19 @@ def stop_requested(undone: bool = True, **more: object) -> Log:
         fault="software-stop",
         targets=[A],
         params={},
-        cost=Impact(left=frozenset({A})).as_dict(),
+        impact=Impact(left=frozenset({A})).as_dict(),
         **more,
     ).add(20.1, "fault", None, "fault.injected", id=1)
-    return log.add(110, "fault", None, "fault.unconfirmed", id=1, reason=WAITED, **({"undone": True} if undone else {}))
+    return log.add(
+        110, "fault", None, "fault.unconfirmed", id=1, reason=WAITED, **({"was_ignored": True} if undone else {})
+    )
 
 
 @pytest.mark.parametrize(
     ("case", "log", "verdict"),
     [
         ("the stack keeps running", lambda: stop_requested(), Verdict.FAIL),
-        ("it is unknown whether the stack stopped", lambda: stop_requested(undone=False), Verdict.INVALID),
+        ("it is unknown whether the stack stopped", lambda: stop_requested(was_ignored=False), Verdict.INVALID),
         (
             "another fault may have delayed the stop",
             lambda: stop_requested().fault(30, "disk-delay", id=2, impact=Impact(slower_s=30)),
@@ -47,7 +49,7 @@ def stop_requested(undone: bool = True, **more: object) -> Log:
         ),
         (
             "the host did not run the machine",
-            lambda: stop_requested().add(100, "host", None, "host.waited", over=70, seconds={A: 60}),
+            lambda: stop_requested().add(100, "host", None, "host.waited", period_s=70, waits_s={A: 60}),
             Verdict.UNKNOWN,
         ),
     ],

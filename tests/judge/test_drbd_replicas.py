@@ -41,7 +41,7 @@ def appended(run_log: Log, t: float, number: int, node: str = FIRST) -> Log:
         ok=True,
         sent_ns=ns(t - 0.01),
         error=None,
-        **{"from": node},
+        sender=node,
     )
 
 
@@ -54,7 +54,7 @@ def read(run_log: Log, t: float, *numbers: int, node: str = FIRST) -> Log:
         service="ledger",
         sent_ns=ns(t - 0.01),
         records=[[number, node, number] for number in numbers],
-        **{"from": SECOND},
+        sender=SECOND,
     )
 
 

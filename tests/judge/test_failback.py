@@ -28,7 +28,7 @@ def failed_over(**service: Any) -> Log:
 
 
 def add_recovery_check(log: Log, t: float, *problems: str) -> Log:
-    return log.add(t, "scenario", None, "whole", seconds=5.0, within=100, problems=list(problems))
+    return log.add(t, "scenario", None, "recovery", seconds=5.0, within=100, problems=list(problems))
 
 
 def add_status(log: Log, t: float, **problems: Any) -> Log:
@@ -60,7 +60,7 @@ def between_two_faults(healthy_at: float = 30, second_fault_at: float = 90, **pr
     fails back.
     """
     log = failed_over()
-    log.events = [event for event in log.events if event.kind != "whole"]
+    log.events = [event for event in log.events if event.kind != "recovery"]
     add_status(log, healthy_at, **problems).fault(
         second_fault_at, "hang", B, id=2, impact=Impact(lost=frozenset({B})), healed=second_fault_at + 5
     )

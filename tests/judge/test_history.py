@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import pytest
 
-from fenceline.judge.timeline.events import typed
 from fenceline.judge.timeline.fault_records import fault_records
 from fenceline.judge.timeline.history import History
 from fenceline.judge.timeline.impairment import impact_at
@@ -38,7 +37,7 @@ def spans(intervals, log_start=0.0):
 def test_an_edge_keeps_the_bound_on_its_lateness():
     log = Log().mount(3.0, A, late=0.5)
     start = history(log).held(KEY)[0].start
-    assert start == Edge(ns(2.5), ns(3.0), typed(log.events[0]))
+    assert start == Edge(ns(2.5), ns(3.0), log.events[0])
 
 
 def test_mount_and_unmount():

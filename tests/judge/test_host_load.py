@@ -22,7 +22,12 @@ def waited(log: Log, begin: float, end: float, *waits_s: float, period_s: float 
     at = begin + period_s
     while at <= end + 1e-6:
         log.add(
-            at, "host", None, "host.waited", over=period_s, seconds=dict(zip((A, B, "san-01"), waits_s, strict=False))
+            at,
+            "host",
+            None,
+            "host.waited",
+            period_s=period_s,
+            waits_s=dict(zip((A, B, "san-01"), waits_s, strict=False)),
         )
         at += period_s
     return log

@@ -87,7 +87,14 @@ def test_writes_that_fail_from_the_first_one_count():
 def test_failures_of_the_register_workload_count_at_the_vip(recipient, expected):
     log = workload(during(), during())
     for t in range(1, 30):
-        operation = {"service": "web", "client": 0, "action": "read", "key": 1, "sent_ns": ns(t), "to": recipient}
+        operation = {
+            "service": "web",
+            "client": 0,
+            "action": "read",
+            "key": 1,
+            "sent_ns": ns(t),
+            "recipient": recipient,
+        }
         log.add(t, "client", None, "register.result", result="failed" if 5 <= t < 15 else "ok", **operation)
     assert [incident.seconds for incident in incidents_in(log)] == expected
     assert not routed_outages(History(log.events, log.topology), "web")

@@ -105,7 +105,7 @@ def flapping(times: int, log: Log | None = None) -> Log:
 def ping_node_down(healed: float) -> Log:
     """No node may run the service while a ping node is down, which is detected after 6 s."""
     return base().fault(
-        10, "ping-lost", healed=healed, impact=Impact(stopped=frozenset({"web"})), ending={"borne_s": 6}
+        10, "ping-lost", healed=healed, impact=Impact(stopped=frozenset({"web"})), ending={"tolerated_s": 6}
     )
 
 
@@ -690,7 +690,15 @@ def test_a_director_may_release_the_address_if_its_own_cable_is_cut_too(pulled, 
     log = Log(load_topology("lvs-keepalived")).baseline("lb1").ready(1)
     apart = Impact(dead_links=frozenset({("heartbeat", "lb1", "lb2"), ("heartbeat", "lb2", "lb1")}))
     log.add(
-        10, "fault", None, "fault.begin", id=1, fault="cut-one-by-one", targets=pulled, params={}, cost=apart.as_dict()
+        10,
+        "fault",
+        None,
+        "fault.begin",
+        id=1,
+        fault="cut-one-by-one",
+        targets=pulled,
+        params={},
+        impact=apart.as_dict(),
     ).add(12.1, "fault", None, "fault.injected", id=1).quorum(10.2, "lb1", False)
     for number, node in enumerate(pulled):
         log.add(10 + 2 * number, "fault", node, "link.down", network="heartbeat")
@@ -1047,7 +1055,7 @@ def test_our_cleanup_explains_only_a_brief_restart_of_what_follows_a_promoted_in
     log = Log(plain.model_copy(update={"stack": stack})).baseline().ready(1)
     log.vip(begin, A, False).vip(begin + seconds, A)
     cleanup = {"cleaned": [f"db_monitor_0 on {failed_on}: error"], "cleanup_start_ns": ns(30), "cleanup_end_ns": ns(31)}
-    assert log.add(50, "scenario", None, "whole", **cleanup).end(60).check(MOVED).verdict is verdict
+    assert log.add(50, "scenario", None, "recovery", **cleanup).end(60).check(MOVED).verdict is verdict
 
 
 @pytest.mark.parametrize(

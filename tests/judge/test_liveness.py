@@ -342,7 +342,7 @@ def cut(log: Log, node: str = A, t: float = 5, networks=("heartbeat",), **more) 
             "expected until the cluster had recovered, and not after",
             outage(
                 cut(base().add(0.2, "scenario", None, "expect", outage="web")).add(
-                    100, "scenario", None, "whole", seconds=1
+                    100, "scenario", None, "recovery", seconds=1
                 ),
                 300,
             ),

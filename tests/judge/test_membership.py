@@ -13,7 +13,7 @@ from tests.judge.logs import A, B, C, Log, green, ns, pass_if_not_applicable
 
 SETTLES, ANSWERS = "membership settles", "cluster answers"
 PASS, FAIL, UNKNOWN = Verdict.PASS, Verdict.FAIL, Verdict.UNKNOWN
-CUT = {"cost": {"unheard": [["heartbeat", A, B], ["heartbeat", B, A]]}}
+CUT = {"impact": {"dead_links": [["heartbeat", A, B], ["heartbeat", B, A]]}}
 
 
 def three_members() -> Log:
@@ -39,7 +39,7 @@ def flap(log: Log, begin: float, end: float, node: str = C, every: float = 2.8) 
 
 def briefly_paused(log: Log) -> Log:
     """B is paused for 3 s, and C drops it."""
-    log = fault(log, 10, cost={"victims": [B]}, lasts_s=3).power(10, B, "paused").power(13, B, "resumed")
+    log = fault(log, 10, impact={"victims": [B]}, lasts_s=3).power(10, B, "paused").power(13, B, "resumed")
     return log.quorum(12, C, True, A, C)
 
 
@@ -51,26 +51,34 @@ def briefly_paused(log: Log) -> Log:
         ("changes without end", lambda log: flap(fault(log, 10, **CUT), 12, 60), FAIL),
         ("changes within the allowed time", lambda log: flap(fault(log, 10, **CUT), 12, 21), PASS),
         ("before any fault", lambda log: flap(log, 20, 60), FAIL),
-        ("while links lose packets", lambda log: flap(fault(log, 10, cost={"restless": True}), 12, 60), PASS),
         (
-            "while links are unsteady",
-            lambda log: flap(fault(log, 10, cost={"unsteady": [["heartbeat", A, B]]}), 12, 60),
+            "while links lose packets",
+            lambda log: flap(fault(log, 10, impact={"unstable_membership": True}), 12, 60),
             PASS,
         ),
-        ("after they were healed", lambda log: flap(fault(log, 10, 20, cost={"restless": True}), 12, 60), FAIL),
+        (
+            "while links are unsteady",
+            lambda log: flap(fault(log, 10, impact={"lossy_links": [["heartbeat", A, B]]}), 12, 60),
+            PASS,
+        ),
+        (
+            "after they were healed",
+            lambda log: flap(fault(log, 10, 20, impact={"unstable_membership": True}), 12, 60),
+            FAIL,
+        ),
         (
             "after they were over by themselves",
-            lambda log: flap(fault(log, 10, cost={"restless": True}, lasts_s=10), 12, 60),
+            lambda log: flap(fault(log, 10, impact={"unstable_membership": True}, lasts_s=10), 12, 60),
             FAIL,
         ),
         (
             "a longer token timeout extends the limit only by its own length",
-            lambda log: flap(fault(log, 10, cost={"reaction_s": 10}), 12, 60),
+            lambda log: flap(fault(log, 10, impact={"reaction_s": 10}), 12, 60),
             FAIL,
         ),
         (
             "a token timeout that is long enough",
-            lambda log: flap(fault(log, 10, cost={"reaction_s": 40}), 12, 60),
+            lambda log: flap(fault(log, 10, impact={"reaction_s": 40}), 12, 60),
             PASS,
         ),
         (
@@ -107,7 +115,7 @@ def briefly_paused(log: Log) -> Log:
             lambda log: (
                 briefly_paused(log)
                 .add(15, "scenario", None, "healing", faults=[])
-                .add(50, "scenario", None, "whole", problems=["no rs-02"])
+                .add(50, "scenario", None, "recovery", problems=["no rs-02"])
             ),
             PASS,
         ),
@@ -116,21 +124,21 @@ def briefly_paused(log: Log) -> Log:
             lambda log: (
                 briefly_paused(log)
                 .add(15, "scenario", None, "healing", faults=[])
-                .add(16, "scenario", None, "whole", problems=[])
+                .add(16, "scenario", None, "recovery", problems=[])
             ),
             FAIL,
         ),
         (
             "a fault keeps two members apart",
             lambda log: fault(
-                briefly_paused(log), 9, id=2, cost={"unheard": [["heartbeat", B, C], ["heartbeat", C, B]]}
+                briefly_paused(log), 9, id=2, impact={"dead_links": [["heartbeat", B, C], ["heartbeat", C, B]]}
             ),
             PASS,
         ),
         (
             "two that lost their power, and don't find each other",
             lambda log: (
-                [fault(log, 10, 15, cost={"lost": [B, C]})]
+                [fault(log, 10, 15, impact={"lost": [B, C]})]
                 + [
                     log.off(10, node, "power_off").power(15, node, "on").quorum(18, node, True, A, node)
                     for node in (B, C)
@@ -262,7 +270,7 @@ def add_status(log: Log, t: float) -> Log:
         ),
         (
             "a fault that makes it slower",
-            lambda log: silent(fault(log, 10, cost={"slower_s": 30}), 20, 45),
+            lambda log: silent(fault(log, 10, impact={"slower_s": 30}), 20, 45),
             Verdict.UNKNOWN,
         ),
         ("a fault that does not", lambda log: silent(fault(log, 10, **CUT), 20, 45), FAIL),
@@ -282,7 +290,7 @@ def test_the_budget_is_the_longest_of_its_services():
 def test_host_delay_makes_both_unknown_only_if_it_explains_them():
     def waited(log, share):
         for t in range(21, 60):
-            log.add(t, "host", None, "host.waited", over=1.0, seconds={A: share})
+            log.add(t, "host", None, "host.waited", period_s=1.0, waits_s={A: share})
         return log
 
     assert waited(flap(three_members(), 20, 60), 0.9).end(60).check(SETTLES).verdict is UNKNOWN

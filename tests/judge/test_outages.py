@@ -8,9 +8,9 @@ import pytest
 
 from fenceline.core.clock import SECOND
 from fenceline.judge import History, all_incidents
-from fenceline.judge.timeline.events import Request
 from fenceline.judge.timeline.phases import PHASES
 from fenceline.judge.timeline.requests import outage_gaps
+from fenceline.model.event import Request
 from fenceline.model.load import load_topology
 from fenceline.model.verdict import Outage
 from tests.judge.logs import A, B, Log, green, ns

@@ -46,7 +46,7 @@ def add_fault(
         fault=name,
         targets=list(targets),
         params={},
-        cost=impact_fields,
+        impact=impact_fields,
         **({"lasts_s": lasts_s} if lasts_s else {}),
     )
     log.add(t + 0.02, "fault", None, "fault.injected", id=id).add(t + 0.4, "fault", None, "fault.confirmed", id=id)
@@ -176,19 +176,19 @@ def test_a_failover_that_is_over_has_settled():
         ),
         (
             "a lasting fault stays for the I/O timeout, a monitor's interval and its timeout",
-            add_fault(base().good(0, 12, A), 5, "network-cut", A, unfit_for=[["web", A]], io_timeout_s=124),
+            add_fault(base().good(0, 12, A), 5, "network-cut", A, ineligible_for=[["web", A]], io_timeout_s=124),
             12,
             [("the cluster to notice network-cut on rs-01", 156.02)],
         ),
         (
             "or until the stop that it causes has shown",
-            add_fault(base().good(0, 12, A), 5, "network-cut", A, unfit_for=[["web", A]]).vip(11.5, A, False),
+            add_fault(base().good(0, 12, A), 5, "network-cut", A, ineligible_for=[["web", A]]).vip(11.5, A, False),
             12,
             [("the cluster to notice network-cut on rs-01", 13.0)],
         ),
         (
             "unless it is on a node that runs nothing",
-            add_fault(base().good(0, 12, A), 5, "network-cut", B, unfit_for=[["web", B]], io_timeout_s=124),
+            add_fault(base().good(0, 12, A), 5, "network-cut", B, ineligible_for=[["web", B]], io_timeout_s=124),
             12,
             [],
         ),
@@ -268,13 +268,13 @@ def test_an_open_outage_is_waited_for_until_its_budget_is_used_up():
 @pytest.mark.parametrize(("end_s", "is_pending", "verdict"), [(17, True, "UNKNOWN"), (20, False, "FAIL")])
 def test_a_time_limit_is_waited_for_until_a_busy_host_no_longer_explains_the_excess(end_s, is_pending, verdict):
     log = add_fault(base().good(0, 5, A), 5, "power-off", A, lost=[A]).off(5.01, A, "power_off")
-    log.bad(5, end_s, took=0.001).add(9, "host", None, "host.waited", over=3, seconds={B: 3})
+    log.bad(5, end_s, took=0.001).add(9, "host", None, "host.waited", period_s=3, waits_s={B: 3})
     assert bool(pending_at(log.end(end_s), end_s)) == is_pending
     assert log.check("failover budget").verdict == verdict
 
 
 def test_an_overloaded_host_at_most_doubles_a_wait():
-    log = base().good(0, 5, A).bad(5, 40, took=0.001).add(39, "host", None, "host.waited", over=34, seconds={B: 34})
+    log = base().good(0, 5, A).bad(5, 40, took=0.001).add(39, "host", None, "host.waited", period_s=34, waits_s={B: 34})
     assert pending_at(log.end(40), 40) == []
 
 

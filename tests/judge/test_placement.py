@@ -147,7 +147,7 @@ def test_the_reason_names_the_violated_constraint():
     assert Log().end(5).check("placement").verdict is Verdict.NOT_APPLICABLE
 
 
-@pytest.mark.parametrize(("restricted", "to", "verdict"), [(True, B, PASS), (True, C, FAIL), (False, C, PASS)])
+@pytest.mark.parametrize(("restricted", "recipient", "verdict"), [(True, B, PASS), (True, C, FAIL), (False, C, PASS)])
 def test_a_service_must_stay_in_its_restricted_domain(restricted, to, verdict):
     raw = topology(3).model_dump(mode="json", exclude_unset=True)
     raw["services"]["web"]["domain"] = {"nodes": [A, B], "restricted": restricted}

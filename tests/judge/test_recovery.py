@@ -25,7 +25,7 @@ def closed(log: Log | None = None, problems: list[str] | None = None, **data) ->
         22,
         "scenario",
         None,
-        "whole",
+        "recovery",
         **{"seconds": 1.0, "within": 240.0, "problems": problems or [], "switched_on": [], "cleaned": []} | data,
     )
 
@@ -93,7 +93,7 @@ def test_a_log_that_ends_during_recovery_leaves_it_undecided():
     [
         (green(), "the log was closed before anything was healed"),
         (
-            green().add(22, "scenario", None, "whole", skipped="the run was FAIL before (steps)"),
+            green().add(22, "scenario", None, "recovery", skipped="the run was FAIL before (steps)"),
             "the run was FAIL before",
         ),
     ],
@@ -257,7 +257,7 @@ def test_the_kind_of_a_failed_recovery_says_what_the_status_shows():
     log = closed(problems=["x"])
     assert log.check("recovery").problems[0].kind == "not-recovered+no-status"
     status = {"quorate": False, "coordinator": "rs-01", "members": [], "resources": [], "failures": []}
-    log.events += [replace(event, kind="state", data=status) for event in log.events if event.kind == "whole"]
+    log.events += [replace(event, kind="state", data=status) for event in log.events if event.kind == "recovery"]
     assert log.check("recovery").problems[0].kind == "not-recovered+no-quorum+node-offline"
 
 
@@ -380,9 +380,9 @@ def test_a_fencing_after_the_simulation_stalled_a_guest_is_undecided():
 @pytest.mark.parametrize(("links", "verdict"), [([["heartbeat", "node1", "node3"]], PASS), ([], FAIL)])
 def test_only_a_member_on_a_lossy_link_may_lose_quorum_and_stop_its_service(links, verdict):
     events, services = runs.load(next(runs.RUNS.glob("cases/services-3-chaos-network-*")))
-    cost = {"unsteady": links}
+    cost = {"lossy_links": links}
     events = [
-        replace(event, data=event.data | {"cost": cost}) if event.data.get("fault") == "link-loss" else event
+        replace(event, data=event.data | {"impact": cost}) if event.data.get("fault") == "link-loss" else event
         for event in events
     ]
     assert {result.check: result.verdict for result in judge(events, services).results}[

@@ -81,7 +81,7 @@ def test_reads(case, log, violated):
     assert all(log.check(name).verdict is FAIL for name in violated)
 
 
-@pytest.mark.parametrize(("sent", "to", "verdict"), [(3.9, B, PASS), (4.1, B, FAIL), (3.9, None, FAIL)])
+@pytest.mark.parametrize(("sent", "recipient", "verdict"), [(3.9, B, PASS), (4.1, B, FAIL), (3.9, None, FAIL)])
 def test_each_way_to_read_has_its_own_staleness(sent, to, verdict):
     log = RegisterLog(vip_reads=STRICT, node_reads={"max_staleness": 2}).wrote(1, 1).wrote(2, 2)
     assert log.read(sent, 1, B, to=to).check(STALE).verdict is verdict

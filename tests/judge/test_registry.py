@@ -56,14 +56,14 @@ def test_a_safety_violation_is_fail_even_in_a_broken_run(coffee):
 
 
 def test_a_violation_may_be_expected(coffee):
-    log = green().add(0.6, "scenario", None, "expect", **{"break": "no second coffee"})
+    log = green().add(0.6, "scenario", None, "expect", invariant="no second coffee")
     assert next(result for result in verdict(log).results if result.check == "no second coffee").verdict is Verdict.FAIL
     log.add(20, "guest", A, "coffee").add(21, "guest", A, "coffee")
     assert next(result for result in verdict(log).results if result.check == "no second coffee").verdict is Verdict.PASS
 
 
 def test_a_violation_may_be_allowed(coffee):
-    log = green().add(0.6, "scenario", None, "expect", **{"break": "no second coffee", "always": False})
+    log = green().add(0.6, "scenario", None, "expect", invariant="no second coffee", always=False)
     assert verdict(log).verdict is Verdict.PASS
     log.add(20, "guest", A, "coffee").add(21, "guest", A, "coffee")
     assert next(result for result in verdict(log).results if result.check == "no second coffee").verdict is Verdict.PASS

@@ -47,7 +47,7 @@ def lost(log: Log, back: float) -> Log:
             sent_ns=ns(t),
             status=None,
             error=None if ok else "no connection",
-            **{"from": FIRST if ok else None},
+            sender=FIRST if ok else None,
         )
     return log.end(400)
 

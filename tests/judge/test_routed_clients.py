@@ -122,7 +122,7 @@ def test_routed_outages_have_separate_figures():
 
 def test_host_delay_makes_an_overrun_unknown_only_if_it_explains_it():
     def waited(log, seconds):
-        return log.add(20, "host", None, "host.waited", over=9.0, seconds={B: seconds})
+        return log.add(20, "host", None, "host.waited", period_s=9.0, waits_s={B: seconds})
 
     late = moved().routed_replies(10, 25, None).routed_replies(25, 60, B)
     assert waited(late, 8.0).end(60).check(CHECK).verdict is UNKNOWN

@@ -28,9 +28,9 @@ def failover() -> Log:
         if not 6.9 < sent < 10.2:
             node = A if sent < 7 else B
             log.append(sent, step, node).write(sent + 0.005, node)
-    records = [[event.data["id"], event.data["from"], 1] for event in log.events if event.kind == "append"]
+    records = [[event.data["id"], event.sender, 1] for event in log.events if event.kind == "append"]
     log.add(3, "stack", A, "state", resources=[]).add(12, "scenario", None, "healing", faults=["network-cut"])
-    log.add(24.5, "scenario", None, "whole", seconds=12.0, within=240.0, problems=[])
+    log.add(24.5, "scenario", None, "recovery", seconds=12.0, within=240.0, problems=[])
     return log.read_back(24.6, *(record for record in records))
 
 
@@ -41,7 +41,7 @@ def two_writers() -> Log:
     for step in range(280):
         log.append(1 + step / 10, step, (A, B)[step % 2], to=(A, B)[step % 2])
         log.write(1.005 + step / 10, (A, B)[step % 2])
-    records = [[event.data["id"], event.data["from"], 1] for event in log.events if event.kind == "append"]
+    records = [[event.data["id"], event.sender, 1] for event in log.events if event.kind == "append"]
     return log.read_back(29.1, *records, node=A).read_back(29.2, *records, node=B).end(30)
 
 
@@ -58,7 +58,7 @@ def hang_and_move() -> Log:
     log.listen(20.2, B, False).vip(20.3, B, False).mount(20.5, B, False).mount(20.8, A).vip(21, A).listen(21.3, A)
     log.arp(21.02, A, "gratuitous").arp_sent(21.02, A).ticks(0.1, 30, B).good(21.4, 30, A).routed_replies(21.5, 30, A)
     log.add(26, "scenario", None, "healing", faults=[]).write(4, A).write(4.9, A).write(10, B)
-    return log.add(29, "scenario", None, "whole", seconds=1.0, within=240.0, problems=[]).end(30)
+    return log.add(29, "scenario", None, "recovery", seconds=1.0, within=240.0, problems=[]).end(30)
 
 
 @cache

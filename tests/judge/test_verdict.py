@@ -49,7 +49,7 @@ def no_replies(log: Log, begin: float, end: float) -> Log:
 def failing(log: Log, begin: float) -> Log:
     """Make every request from ``begin`` on fail."""
     log.events = [
-        replace(event, data=event.data | {"ok": False, "from": None})
+        replace(event, data=event.data | {"ok": False, "sender": None})
         if event.kind == "reply" and event.data["sent_ns"] >= ns(begin)
         else event
         for event in log.events
@@ -126,7 +126,7 @@ MUTATIONS: list[tuple[str, Callable[[Log], Log], str, Verdict]] = [
             "fault.begin",
             None,
             5,
-            data={"id": 1, "fault": "config-change", "targets": [], "params": {}, "cost": {}},
+            data={"id": 1, "fault": "config-change", "targets": [], "params": {}, "impact": {}},
         ),
         "fenced only for cause",
         FAIL,
@@ -344,7 +344,7 @@ def test_a_complete_last_line_without_a_newline_is_read(saved):
 def test_a_saved_run_without_fault_impacts_is_refused(saved):
     log = green()
     for event in log.events:
-        event.data.pop("cost", None)
+        event.data.pop("impact", None)
     with pytest.raises(ValueError, match="does not record the impact of its faults"):
         load_run(saved(log))
 

@@ -17,7 +17,7 @@ def test_every_node_must_acknowledge_a_new_write(simulation, is_second_writable)
     client = AppendClient(SimpleNamespace(tcp_socket=None), farm(), log, simulation.loop)
 
     def append(node, ok):
-        log.record("client", None, "append", {"service": "web", "to": node, "ok": ok, "error": "status 500"})
+        log.record("client", None, "append", {"service": "web", "recipient": node, "ok": ok, "error": "status 500"})
 
     append(B, True)
     simulation.clock.sleep(1)

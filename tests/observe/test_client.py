@@ -113,7 +113,7 @@ def test_answers_one_after_the_other(log, loop, server):
         assert observer.services == ("web",)
         several(log, 30)
     events = replies(log)
-    assert all(event.data["ok"] and event.node == event.data["from"] == "n1" for event in events)
+    assert all(event.data["ok"] and event.node == event.sender == "n1" for event in events)
     assert all(0 < event.data["connect_ns"] <= event.t_ns - event.data["sent_ns"] for event in events)
     assert all(0 <= event.late_ns <= event.t_ns - event.data["sent_ns"] for event in events)
     assert not [event for event in log.events() if event.kind == "broken"]
@@ -326,16 +326,16 @@ def test_a_refused_connection_is_recorded_at_once(log, loop, monkeypatch):
     with observing(port, log, loop):
         event, _ = log.wait_for(lambda e: e.kind == "reply", WAIT_TIMEOUT_S, "a refusal")
     assert not event.data["ok"]
-    assert event.data["error"] == "Connection refused"
-    assert event.data["status"] is None and event.data["from"] is None
+    assert event.error == "Connection refused"
+    assert event.status is None and event.sender is None
 
 
 def test_other_answers_are_not_ok(log, loop, server):
     server.answer = b"HTTP/1.1 503 Service Unavailable\r\nX-Node: n2\r\n\r\n"
     with observing(server, log, loop):
         event, _ = log.wait_for(lambda e: e.kind == "reply", WAIT_TIMEOUT_S, "an answer")
-    assert (event.data["ok"], event.data["status"], event.data["from"]) == (False, 503, "n2")
-    assert event.data["error"] == "status 503"
+    assert (event.data["ok"], event.status, event.sender) == (False, 503, "n2")
+    assert event.error == "status 503"
 
 
 def test_an_answer_that_is_cut_short_is_not_ok(log, loop, server):
@@ -343,7 +343,7 @@ def test_an_answer_that_is_cut_short_is_not_ok(log, loop, server):
     with observing(server, log, loop):
         event, _ = log.wait_for(lambda e: e.kind == "reply", WAIT_TIMEOUT_S, "an answer")
     assert not event.data["ok"]
-    assert "after 4 of 100 bytes" in event.data["error"]
+    assert "after 4 of 100 bytes" in event.error
 
 
 def test_a_silent_server_differs_from_an_absent_one(log, loop, server, monkeypatch):
@@ -351,9 +351,9 @@ def test_a_silent_server_differs_from_an_absent_one(log, loop, server, monkeypat
     server.answer = None
     with observing(server, log, loop):
         event, _ = log.wait_for(
-            lambda e: e.kind == "reply" and "no connection" not in e.data["error"], WAIT_TIMEOUT_S, "a time-out"
+            lambda e: e.kind == "reply" and "no connection" not in e.error, WAIT_TIMEOUT_S, "a time-out"
         )
-    assert event.data["error"] == "connected, but no answer within 0.2 s"
+    assert event.error == "connected, but no answer within 0.2 s"
     assert round_trip(event) >= 0.2
 
 
@@ -402,12 +402,12 @@ def test_a_service_that_is_active_on_all_nodes_is_probed_on_each(log, loop, serv
     try:
         observer.wait_answering("farm", WAIT_TIMEOUT_S)
         observer.wait_answering("farm", WAIT_TIMEOUT_S, node="n1")
-        log.wait_for(lambda event: event.kind == "reply" and event.data["to"] == "n2", WAIT_TIMEOUT_S, "a refusal")
+        log.wait_for(lambda event: event.kind == "reply" and event.recipient == "n2", WAIT_TIMEOUT_S, "a refusal")
         with pytest.raises(Timeout, match=r'"farm" to answer at 127.0.0.2:.*; last: Connection refused'):
             observer.wait_answering("farm", 0.05, since_ns=0, node="n2")
     finally:
         observer.stop()
-    outcomes = {(event.data["to"], event.data["ok"]) for event in log.events() if event.kind == "reply"}
+    outcomes = {(event.recipient, event.data["ok"]) for event in log.events() if event.kind == "reply"}
     assert outcomes == {("n1", True), ("n2", False)}
 
 
@@ -416,7 +416,7 @@ def test_wait_answering_does_not_take_an_old_answer(log, loop, server):
         observer.wait_answering("web", WAIT_TIMEOUT_S)
         server.close()
         refused, _ = log.wait_for(
-            lambda event: event.kind == "reply" and event.data["error"] == "Connection refused",
+            lambda event: event.kind == "reply" and event.error == "Connection refused",
             WAIT_TIMEOUT_S,
             "a refusal",
         )

@@ -212,8 +212,8 @@ def test_the_client_probes_a_database_every_10_ms(log, loop, database):
     good = [event for event in replies if event.data["ok"]]
     sent_ns = sorted(event.data["sent_ns"] for event in good)
     assert (sent_ns[-1] - sent_ns[0]) / (len(sent_ns) - 1) > 7e6  # ns; a busy host skips ticks
-    assert {event.data["from"] for event in good} == {"node1"}
-    assert {event.data["status"] for event in replies} == {None}
+    assert {event.sender for event in good} == {"node1"}
+    assert {event.status for event in replies} == {None}
     assert not [event for event in log.events() if event.kind == "broken"]
 
 
@@ -230,11 +230,11 @@ def test_rows_are_committed_and_read_back(log, loop, database):
         assert client.read_back("mysql")
         read = next(event for event in log.events() if event.kind == "ledger.read")
         assert read.data["records"][:3] == [[1, "node1", 1], [2, "node1", 2], [3, "node1", 3]]
-        assert read.node == read.data["from"] == "node1"
+        assert read.node == read.sender == "node1"
         database.close()
         log.wait_for(lambda event: event.kind == "append" and not event.data["ok"], WAIT_TIMEOUT_S, "a failure")
         assert not client.read_back("mysql")
-        assert "refused" in next(event for event in log.events() if event.kind == "ledger.unread").data["error"]
+        assert "refused" in next(event for event in log.events() if event.kind == "ledger.unread").error
     finally:
         client.stop()
     assert set(appends(log, True)) <= set(database.rows) and not set(appends(log, True)) & set(appends(log, False))
@@ -249,7 +249,7 @@ def test_a_silent_database_times_out_and_is_disconnected(log, loop, database, mo
         log.wait_for(lambda event: event.kind == "append" and event.data["ok"], WAIT_TIMEOUT_S, "a row")
         database.silent = True
         event, _ = log.wait_for(
-            lambda event: event.kind == "append" and not event.data["ok"] and "timed out" in event.data["error"],
+            lambda event: event.kind == "append" and not event.data["ok"] and "timed out" in event.error,
             WAIT_TIMEOUT_S,
             "a failure",
         )

@@ -158,5 +158,5 @@ def test_a_command_probe(log, loop, line, ok, node, error):
         event, _ = log.wait_for(lambda event: event.kind == "reply", WAIT_TIMEOUT_S, "an answer")
     finally:
         observer.stop()
-    assert (event.data["ok"], event.data["from"], event.data["error"]) == (ok, node, error)
+    assert (event.data["ok"], event.sender, event.error) == (ok, node, error)
     assert not [event for event in log.events() if event.kind == "broken"]

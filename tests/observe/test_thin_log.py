@@ -35,7 +35,7 @@ def steady(first_s: float, last_s: float, node: str = logs.A, ok: bool = True, e
                     "service": "web",
                     "ok": ok,
                     "sent_ns": at - (3 if ok else 900) * MS,
-                    "from": node if ok else None,
+                    "sender": node if ok else None,
                     "status": 200 if ok else None,
                     "error": None if ok else "no connection",
                 },
@@ -60,7 +60,7 @@ def failover(at_s: float, length_s: float) -> list[Event]:
 def long_log() -> tuple[Event, ...]:
     """A minute of quiet, a failover of 3 s, two minutes of quiet on the other node, a blip of 40 ms, quiet again."""
     log = logs.Log()
-    log.add(0, "scenario", None, "scenario.begin", name="a test")
+    log.add(0, "scenario", None, "scenario.begin", version=1, name="a test")
     log.mount(0.1, logs.A)
     log.add(0.1, "guest", logs.A, "address", 0.02, ip=logs.VIP, present=True)
     log.add(0.2, "scenario", None, "ready", service="web")
@@ -105,7 +105,7 @@ def test_a_quiet_hour_stays_small_even_on_a_busy_host():
     for second in range(3600):
         at = logs.ns(second + 0.1)
         events += [
-            Event(at, "host", None, "host.waited", {"over": 1.0, "seconds": {logs.A: second % 7 / 10}}),
+            Event(at, "host", None, "host.waited", {"period_s": 1.0, "waits_s": {logs.A: second % 7 / 10}}),
             Event(at, "client", logs.A, "append", {"service": "web", "ok": True, "sent_ns": at, "id": second}),
         ]
     for minute in range(60):  # the cluster monitors its fence device
@@ -175,7 +175,7 @@ def test_a_slow_reply_and_a_pause_are_changes():
         "client",
         logs.A,
         "reply",
-        {"service": "web", "ok": True, "sent_ns": logs.ns(29.0), "from": logs.A, "status": 200, "error": None},
+        {"service": "web", "ok": True, "sent_ns": logs.ns(29.0), "sender": logs.A, "status": 200, "error": None},
     )
     kept = thinned(sorted([*events, slow, *steady(30.6, 60)], key=lambda event: event.t_ns)).seal()
     assert slow in kept

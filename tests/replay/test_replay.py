@@ -36,7 +36,7 @@ class FakeRun:
         self.log.listeners.append(lambda event: self.lines.append(event.to_json()))
 
     def execute(self) -> list[str]:
-        self.log.record("scenario", None, "scenario.begin")
+        self.log.record("scenario", None, "scenario.begin", {"version": 1})
         threads = [
             self.clock.thread(lambda name=name, first=first: self._tick(name, first), name)
             for name, first in (("a", 0.0), ("b", self.offset_s))

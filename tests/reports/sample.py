@@ -27,7 +27,7 @@ def at(seconds: float) -> int:
 def event(seconds: float, kind: str, node: str | None = None, source: str = "", **data: Any) -> Event:
     """Return an event at ``seconds``. The data key ``from`` is passed as ``sender``."""
     if "sender" in data:
-        data["from"] = data.pop("sender")
+        data["sender"] = data.pop("sender")
     return Event(at(seconds), source or kind.split(".")[0], node, kind, data, late_ns=2_000_000)
 
 
@@ -76,7 +76,8 @@ def heartbeat_cut() -> list[Event]:
             0,
             "scenario.begin",
             name="Heartbeat cut triggers fence then relocate",
-            feature="Heartbeat loss",
+            version=1,
+            origin="Heartbeat loss",
             tags=["fencing", "smoke"],
             seed=42,
         )
@@ -95,7 +96,7 @@ def heartbeat_cut() -> list[Event]:
             fault="heartbeat cut",
             targets=["rs-01"],
             params={},
-            cost={"lost": ["rs-01"]},
+            impact={"lost": ["rs-01"]},
         ),
         event(CUT_S, "fault.injected", id="f1"),
         event(CUT_S, "link.down", "rs-01", network="heartbeat"),

@@ -141,7 +141,7 @@ def test_small_files_are_attached_completely(run_folder, seen):
 
 def test_replies_are_attached_only_when_their_outcome_changes(tmp_path, seen):
     def reply(number, ok, node):
-        return Event(number, "client", node, "reply", {"service": "web", "ok": ok, "sent_ns": 0, "from": node})
+        return Event(number, "client", node, "reply", {"service": "web", "ok": ok, "sent_ns": 0, "sender": node})
 
     events = [reply(number, True, "rs-01") for number in range(100)]
     events += [reply(100 + number, False, None) for number in range(100)]

@@ -48,7 +48,10 @@ def test_hostile_names_are_escaped(tmp_path):
     page = write_run_page(
         save(
             tmp_path,
-            [event(0, "scenario.begin", name="<script>x</script>", feature="f"), event(1, "fault.injected", id="<b>")],
+            [
+                event(0, "scenario.begin", version=1, name="<script>x</script>", origin="f"),
+                event(1, "fault.injected", id="<b>"),
+            ],
         )
     ).read_text()
     assert "<script>x" not in page and "<b>&" not in page and "&lt;script&gt;" in page

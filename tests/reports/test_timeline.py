@@ -318,7 +318,7 @@ def test_no_outage_is_claimed_only_if_a_client_probed():
 
 def test_text_is_escaped_everywhere():
     log = [
-        event(0, "scenario.begin", name=NASTY, feature=NASTY, seed=NASTY),
+        event(0, "scenario.begin", version=1, name=NASTY, origin=NASTY, seed=NASTY),
         event(1, "fault.begin", id="1", fault=NASTY, targets=[NASTY]),
         event(1, "fault.injected", id="1"),
         event(1, "power.off", "rs-01", why=NASTY),

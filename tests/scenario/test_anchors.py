@@ -25,7 +25,7 @@ def anchored(log, action=lambda: None, delay=0.0, words="fencing starts"):
 
 
 def fence(log, action="off", node="rs-01", t_ns=None):
-    log.record("bmc", node, "bmc.request", {"action": action, "from": "x"}, t_ns=t_ns)
+    log.record("bmc", node, "bmc.request", {"action": action, "sender": "x"}, t_ns=t_ns)
 
 
 def kinds(log):

@@ -38,7 +38,7 @@ def replies(context, node: str | None, ok: bool = True) -> None:
         "client",
         node,
         "reply",
-        {"service": "web", "ok": ok, "sent_ns": context.clock.now_ns(), "from": node, "status": None, "error": None},
+        {"service": "web", "ok": ok, "sent_ns": context.clock.now_ns(), "sender": node, "status": None, "error": None},
     )
 
 
@@ -65,7 +65,7 @@ def power_off(context, node: str = A) -> None:
         "fault",
         None,
         "fault.begin",
-        {"id": 1, "fault": "power-off", "targets": [node], "params": {}, "cost": {"lost": [node]}},
+        {"id": 1, "fault": "power-off", "targets": [node], "params": {}, "impact": {"lost": [node]}},
     )
     log.record("machine", node, "power.off", {"why": "power_off"})
     log.record("fault", None, "fault.injected", {"id": 1})
@@ -90,7 +90,7 @@ def test_an_outage_that_has_not_begun_to_show_is_waited_for(context, kinds):
         seconds = settle(context.run.log, context.cluster.topology, context.progress)
     assert 9.0 < seconds < 20.0
     assert "an answer of web, which rs-01 had" in kinds("settled")[0]["waited_for"]
-    assert any(event.kind == "reply" and event.data["from"] == B for event in context.run.log.events())
+    assert any(event.kind == "reply" and event.sender == B for event in context.run.log.events())
 
 
 def test_the_wait_ends_at_the_budget(context, kinds):
@@ -202,7 +202,7 @@ def test_a_fault_that_ends_by_itself_is_waited_for(context, kinds):
         "fault",
         None,
         "fault.begin",
-        {"id": 1, "fault": "io-load", "targets": [A], "params": {}, "cost": {}, "lasts_s": 1.0},
+        {"id": 1, "fault": "io-load", "targets": [A], "params": {}, "impact": {}, "lasts_s": 1.0},
     )
     log.record("fault", None, "fault.injected", {"id": 1})
     with answered_client(context, A):
@@ -228,7 +228,7 @@ def test_distant_deadlines_are_skipped_after_a_failed_step(context):
         "fault",
         None,
         "fault.begin",
-        {"id": 1, "fault": "io-load", "targets": [A], "params": {}, "cost": {}, "lasts_s": 600.0},
+        {"id": 1, "fault": "io-load", "targets": [A], "params": {}, "impact": {}, "lasts_s": 600.0},
     )
     context.run.log.record("fault", None, "fault.injected", {"id": 1})
     with answered_client(context, A):
@@ -290,7 +290,7 @@ def test_an_undecided_check_does_not_skip_the_recovery():
 def recovery_data(cluster) -> dict:
     """Return the data of the log's ``recovery_data`` event."""
     heal_and_recover(cluster)
-    data = [event.data for event in cluster.log.events() if event.kind == "whole"]
+    data = [event.data for event in cluster.log.events() if event.kind == "recovery"]
     assert len(data) == 1
     return data[0]
 
@@ -312,10 +312,10 @@ def test_active_faults_are_healed_first(healthy):
     healthy.faults.inject(make_fault("standby", node=B))
     assert heal_and_recover(healthy) is True
     assert healthy.faults.active == []
-    assert [event.kind for event in healthy.log.events() if event.kind in ("healing", "fault.healed", "whole")] == [
+    assert [event.kind for event in healthy.log.events() if event.kind in ("healing", "fault.healed", "recovery")] == [
         "healing",
         "fault.healed",
-        "whole",
+        "recovery",
     ]
 
 
@@ -494,7 +494,7 @@ def ending(context, monkeypatch):
     done: list[str] = []
     monkeypatch.setattr("fenceline.scenario.context.settle", lambda *_, **__: done.append("settled") or 0.0)
     monkeypatch.setattr("fenceline.scenario.context.reason_to_skip_recovery", lambda *_: None)
-    monkeypatch.setattr("fenceline.scenario.context.heal_and_recover", lambda cluster: done.append("whole") or True)
+    monkeypatch.setattr("fenceline.scenario.context.heal_and_recover", lambda cluster: done.append("recovery") or True)
     monkeypatch.setattr(context.run, "collect_final_evidence", lambda cluster: done.append("look back"))
     monkeypatch.setattr(context.run, "read_back", lambda cluster: done.append("read back"))
     monkeypatch.setattr(context.run, "note", lambda **_: None)
@@ -503,7 +503,7 @@ def ending(context, monkeypatch):
 
 def test_a_completed_scenario(context, ending):
     context.finish(None)
-    assert ending == ["settled", "look back", "whole", "settled", "read back"]
+    assert ending == ["settled", "look back", "recovery", "settled", "read back"]
     assert context.pool._is_healthy
 
 
@@ -511,7 +511,7 @@ def test_a_completed_scenario(context, ending):
 def test_a_then_that_failed_does_not_end_the_log_before_all_is_decided(context, ending, error, kinds):
     context.finish(error)
     assert ending == ["settled", "look back"]
-    assert kinds("whole") == [{"skipped": "the scenario ended early"}]
+    assert kinds("recovery") == [{"skipped": "the scenario ended early"}]
     assert not context.pool._is_healthy
 
 
@@ -533,7 +533,7 @@ def test_a_run_that_is_decided_is_not_healed(context, ending, monkeypatch, kinds
     )
     context.finish(None)
     assert ending == ["settled", "look back"]
-    assert kinds("whole") == [{"skipped": "the run was FAIL before (steps)"}]
+    assert kinds("recovery") == [{"skipped": "the run was FAIL before (steps)"}]
 
 
 def test_records_are_not_read_again_without_recovery(context, ending, monkeypatch):

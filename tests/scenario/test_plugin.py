@@ -371,7 +371,7 @@ def test_active_faults_are_healed_after_the_scenario(run):
         "fault.healed",
         "state",
         "health",
-        "whole",
+        "recovery",
         "settled",
         "scenario.end",
     ]

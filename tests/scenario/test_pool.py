@@ -245,7 +245,7 @@ def test_a_moving_service_is_waited_for_by_its_client_and_the_cluster_is_asked_o
 
     def answered(node):
         cluster.log.record(
-            "client", node, "reply", {"service": "web", "ok": True, "from": node, "sent_ns": cluster.clock.now_ns()}
+            "client", node, "reply", {"service": "web", "ok": True, "sender": node, "sent_ns": cluster.clock.now_ns()}
         )
 
     calls, inspected = [], []
@@ -270,7 +270,7 @@ def test_no_wait_if_replies_do_not_identify_the_node(cluster):
 
 def test_a_reply_to_an_earlier_probe_is_no_arrival(cluster):
     cluster.client.services = ("web",)
-    cluster.log.record("client", "rs-01", "reply", {"service": "web", "ok": True, "from": "rs-01", "sent_ns": 1})
+    cluster.log.record("client", "rs-01", "reply", {"service": "web", "ok": True, "sender": "rs-01", "sent_ns": 1})
     assert not cluster.services.wait_for_reply_from("web", "rs-01")
 
 

@@ -31,7 +31,7 @@ def reply(context):
                 "service": service,
                 "ok": ok,
                 "sent_ns": context.clock.ago(sent_ago),
-                "from": node,
+                "sender": node,
                 "status": 200 if ok else None,
                 "error": None if ok else "refused",
             },

@@ -20,7 +20,7 @@ def write(context):
                 "client",
                 None,
                 "ledger.read",
-                {"service": service, "sent_ns": context.clock.now_ns(), "from": None, "records": list(self.records)},
+                {"service": service, "sent_ns": context.clock.now_ns(), "sender": None, "records": list(self.records)},
             )
 
     context.cluster.append_client = Client()
@@ -35,7 +35,7 @@ def write(context):
                 "id": number,
                 "ok": ok,
                 "sent_ns": context.clock.now_ns() - 1,
-                "from": "rs-01",
+                "sender": "rs-01",
                 "error": None,
             },
         )
@@ -70,7 +70,7 @@ def test_more_records_acknowledged(context, write):
 
 def test_more_records_on_an_overloaded_host(context, write):
     def late():
-        context.run.log.record("host", None, "host.waited", {"over": 0.5, "seconds": {"rs-01": 0.5}})
+        context.run.log.record("host", None, "host.waited", {"period_s": 0.5, "waits_s": {"rs-01": 0.5}})
         write(7)
 
     context.clock.soon(0.3, late)

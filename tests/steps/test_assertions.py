@@ -62,7 +62,7 @@ def test_a_service_that_went_down_after_the_fault_does_not_answer(context, reply
 
 @pytest.mark.parametrize(("down_s", "within", "colour"), [(0, "5", green), (4, "10", green), (20, "10", red)])
 def test_answers_waits_for_an_outage_that_has_yet_to_begin(context, reply, down_s, within, colour):
-    begin = {"id": 1, "fault": "load", "targets": ["rs-01"], "params": {}, "cost": {"victims": ["rs-01"]}}
+    begin = {"id": 1, "fault": "load", "targets": ["rs-01"], "params": {}, "impact": {"victims": ["rs-01"]}}
     context.run.log.record("fault", None, "fault.begin", begin)
     context.run.log.record("fault", None, "fault.injected", {"id": 1})
     start_s = context.clock.now()
@@ -81,7 +81,7 @@ def test_answers_by_a_node_that_is_lost_do_not_count(context, reply):
         "fault",
         None,
         "fault.begin",
-        {"id": 1, "fault": "cut-off", "targets": ["rs-01"], "params": {}, "cost": {"lost": ["rs-01"]}},
+        {"id": 1, "fault": "cut-off", "targets": ["rs-01"], "params": {}, "impact": {"lost": ["rs-01"]}},
     )
     log.record("fault", None, "fault.injected", {"id": 1})
     with keep(context, reply, "rs-01"):
@@ -103,7 +103,7 @@ def test_answers_count_if_all_nodes_are_lost(context, reply):
             "fault": "meteorite",
             "targets": ["rs-01", "rs-02"],
             "params": {},
-            "cost": {"lost": ["rs-01", "rs-02"]},
+            "impact": {"lost": ["rs-01", "rs-02"]},
         },
     )
     log.record("fault", None, "fault.injected", {"id": 1})
@@ -140,7 +140,7 @@ def test_stays_with_real_servers(tmp_path, monkeypatch):
                 "service": "web",
                 "ok": True,
                 "sent_ns": context.clock.now_ns(),
-                "from": "www1",
+                "sender": "www1",
                 "status": 200,
                 "error": None,
             }

@@ -13,7 +13,7 @@ def log(error: str = "no answer within 2 s", kind: str = "append") -> logs.Log:
     """Return a log with an outage of 3.1 s, during which a request of the client ended with ``error``."""
     run_log = logs.green().append(7.1, 0, logs.A).append(10.2, 2, logs.B)
     return run_log.add(
-        9.5, "client", None, kind, service="web", id=1, ok=False, sent_ns=logs.ns(7.5), error=error, **{"from": None}
+        9.5, "client", None, kind, service="web", id=1, ok=False, sent_ns=logs.ns(7.5), error=error, sender=None
     )
 
 
@@ -51,7 +51,7 @@ def test_clients_behind_a_router_are_answered(context):
             "client",
             "rs-02",
             kind,
-            {"service": service, "ok": ok, "sent_ns": context.clock.ago(sent_ago), "from": "rs-02"},
+            {"service": service, "ok": ok, "sent_ns": context.clock.ago(sent_ago), "sender": "rs-02"},
         )
 
     record_reply("reply")

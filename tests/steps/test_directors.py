@@ -54,7 +54,7 @@ def test_director_answers_if_it_has_the_vip(tmp_path):
             {
                 "service": "web",
                 "ok": True,
-                "from": "www1",
+                "sender": "www1",
                 "status": 200,
                 "sent_ns": context.clock.now_ns(),
                 "error": None,
@@ -82,7 +82,7 @@ def test_resumed_director_still_has_the_vip(tmp_path):
                 status=200,
                 sent_ns=context.clock.now_ns(),
                 error=None,
-                **{"from": "www1"},
+                sender="www1",
             )
 
         happens("address", "lb1", ip="192.168.70.200", device="eth1", present=True)

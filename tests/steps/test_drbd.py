@@ -44,7 +44,7 @@ def ledger(replicas):
                 {
                     "service": service,
                     "sent_ns": replicas.clock.now_ns(),
-                    "from": "node2",
+                    "sender": "node2",
                     "records": [[number, "node1", number] for number in self.stored],
                 },
             )
@@ -60,7 +60,7 @@ def ledger(replicas):
                     "id": number,
                     "ok": True,
                     "sent_ns": replicas.clock.now_ns() - 1,
-                    "from": node,
+                    "sender": node,
                     "error": None,
                 },
             )

@@ -22,7 +22,7 @@ def cut(context):
         "fault",
         None,
         "fault.begin",
-        {"id": 1, "fault": "network-cut", "targets": ["rs-02"], "params": {}, "cost": {"lost": ["rs-02"]}},
+        {"id": 1, "fault": "network-cut", "targets": ["rs-02"], "params": {}, "impact": {"lost": ["rs-02"]}},
     )
     log.record("fault", None, "fault.injected", {"id": 1})
     context.moments.mark_step_start("then")
@@ -37,7 +37,7 @@ def reply(context, node: str | None, kind: str = "reply") -> None:
         {
             "service": "web",
             "ok": node is not None,
-            "from": node,
+            "sender": node,
             "sent_ns": context.clock.now_ns(),
             "status": 200,
             "error": "refused",

@@ -12,7 +12,9 @@ from tests.steps.colours import A, fault_was, green, red
 
 def record_host_delay(context, seconds: float, period_s: float) -> None:
     """Record that the host delayed the machines for ``seconds`` of the last ``period_s`` seconds."""
-    context.run.log.record("host", None, "host.waited", {"over": period_s, "seconds": {"rs-01": seconds, "rs-02": 0.0}})
+    context.run.log.record(
+        "host", None, "host.waited", {"period_s": period_s, "waits_s": {"rs-01": seconds, "rs-02": 0.0}}
+    )
 
 
 def test_miss_within_the_host_delay_is_undecided(context, emit):  # noqa: F811
@@ -61,7 +63,7 @@ def test_missing_event_fails_once_the_host_delay_cannot_explain_it(context):
 @pytest.mark.parametrize(
     "step",
     [lambda context: assertions.has_recovered(context, "2"), lambda context: assertions.rejoins(context, A, "2")],
-    ids=["whole", "rejoins"],
+    ids=["recovery", "rejoins"],
 )
 def test_polled_conditions(context, step):
     context.cluster.stack.broken = ClusterError("no node tells")

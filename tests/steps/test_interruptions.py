@@ -20,7 +20,7 @@ def reply(context, node="rs-01", ok=True, ago=0.0, sent_ago=0.0):
             "service": "web",
             "ok": ok,
             "sent_ns": context.clock.ago(ago + sent_ago),
-            "from": node if ok else None,
+            "sender": node if ok else None,
             "error": None if ok else "refused",
         },
         t_ns=context.clock.ago(ago),
@@ -91,7 +91,7 @@ def test_one_failed_request_is_an_interruption(context):
 def test_request_delayed_by_the_host_is_undecided(context, emit):
     context.moments.last_fault_ns = context.clock.ago(5)
     reply(context, ok=False, ago=2.0, sent_ago=1.0)
-    emit(None, "host.waited", 1.9, over=1.1, seconds={"rs-01": 0.9})
+    emit(None, "host.waited", 1.9, period_s=1.1, waits_s={"rs-01": 0.9})
     with answers(context.cluster, "rs-01"):
         with pytest.raises(
             Undecided,

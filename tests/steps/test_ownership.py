@@ -51,7 +51,7 @@ def test_a_paused_node_still_holds_its_resources_and_one_that_is_off_does_not(co
 
 @pytest.mark.parametrize("seconds", [None, "10"])
 def test_the_state_from_before_a_faults_effect_does_not_count(context, held, seconds):
-    begin = {"id": 1, "fault": "load", "targets": ["rs-01"], "params": {}, "cost": {"victims": ["rs-01"]}}
+    begin = {"id": 1, "fault": "load", "targets": ["rs-01"], "params": {}, "impact": {"victims": ["rs-01"]}}
     context.run.log.record("fault", None, "fault.begin", begin)
     context.run.log.record("fault", None, "fault.injected", {"id": 1})
     context.clock.soon(2, held.clear)

@@ -303,8 +303,8 @@ def test_expectation_is_recorded_or_refused(context):
     preconditions.violation_allowed(context, "one instance")
     preconditions.outage_expected(context, "web", "so be it")
     assert [event.data for event in context.run.log.events() if event.kind == "expect"] == [
-        {"break": "single mount"},
-        {"break": "one instance", "always": False},
+        {"invariant": "single mount"},
+        {"invariant": "one instance", "always": False},
         {"outage": "web", "why": "so be it"},
     ]
     for step in (preconditions.violation_expected, preconditions.violation_allowed):

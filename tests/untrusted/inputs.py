@@ -25,9 +25,9 @@ def write_run(folder: Path, changes: dict | None = None, text: str = "text", **f
     """Write a finished run of web-iscsi with one fault. ``text`` is used for all its names and messages."""
     write_topology(folder / "topology.yaml", changes)
     events = [
-        ("scenario.begin", {"name": text, "feature": text, "tags": [text], "seed": 7}),
+        ("scenario.begin", {"version": 1, "name": text, "origin": text, "tags": [text], "seed": 7}),
         ("ready", {"service": "web"}),
-        ("fault.begin", {"id": 1, "fault": "power-off", "params": {"node": "rs-01"}, "cost": {}}),
+        ("fault.begin", {"id": 1, "fault": "power-off", "params": {"node": "rs-01"}, "impact": {}}),
         ("fault.injected", {"id": 1}),
         ("fault.confirmed", {"id": 1}),
         ("step", {"text": text, "status": "failed", "error": text}),

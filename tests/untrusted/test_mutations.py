@@ -163,7 +163,6 @@ FIELD_NAMES = _field_names() | {
     "driver",
     "fenceline",
     "topology_key",
-    "ground",
     "mode",
 }
 

@@ -2,19 +2,16 @@
 
 from __future__ import annotations
 
-import sys
 from collections.abc import Iterable
-from pathlib import Path
-
 from dataclasses import dataclass, field
+from pathlib import Path
 
 from fenceline.judge import judge, load_run
 from fenceline.judge.registry import all_invariants
+from fenceline.model.event import Expectation
 from fenceline.model.load import TopologyError
 from fenceline.model.run_folder import AlteredRunError, read_run_facts, reporting_bad_events
 from fenceline.model.verdict import Verdict
-
-from fenceline.model.event import Expectation
 
 _INTRODUCTION = """\
 # Seeded defects
@@ -114,10 +111,8 @@ def _row(row: Row) -> str:
 
 def page(rows: list[Row]) -> str:
     """Return the page as Markdown: a line for each defect and for each false alarm."""
-    alarms = [f"- False alarm: {row.scenario} (`{row.topology}`)
-" for row in rows if row.caught and not row.has_defect]
     table = "".join(_row(row) for row in rows if row.has_defect)
-    return f"{_INTRODUCTION}{table}
-{_totals(rows)}.
-" + "".join(["
-", *alarms] if alarms else [])
+    alarms = [
+        f"\nFalse alarm: {row.scenario} (`{row.topology}`)\n" for row in rows if row.caught and not row.has_defect
+    ]
+    return f"{_INTRODUCTION}{table}\n{_totals(rows)}.\n{''.join(alarms)}"

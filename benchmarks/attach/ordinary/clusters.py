@@ -11,7 +11,7 @@ from pathlib import Path
 from benchmarks.attach.site import Site
 from fenceline.judge import load_run
 from fenceline.model.addressing import address, bmc_address, management_address
-from fenceline.model.event import Event
+from fenceline.model.event import Event, View
 from fenceline.model.topology import Topology
 
 MACHINES = Path(__file__).with_name("machines.yaml")
@@ -90,9 +90,9 @@ def staging_log(site: Site) -> tuple[list[Event], Topology]:
     names = {str(address(topology, node, "heartbeat")): node for node in STAGING}
 
     def with_names(event: Event) -> Event:
-        if event.kind != "quorum":
+        if not isinstance(event, View):
             return event
-        return replace(event, data=event.data | {"members": [names[member] for member in event.data["members"]]})
+        return replace(event, data=event.data | {"members": [names[member] for member in event.members]})
 
     nodes = {name: node for name, node in topology.nodes.items() if name not in PRODUCTION}
     return (

@@ -40,6 +40,7 @@ from fenceline.core.wait import poll_until
 from fenceline.faults.background import stop_workers
 from fenceline.faults.cluster_handle import Backend
 from fenceline.journal.journal import open_journal
+from fenceline.model.event import InitialState
 from fenceline.model.topology import Topology
 from fenceline.observe.append_client import AppendClient
 from fenceline.observe.loop import ObserverLoop
@@ -210,7 +211,7 @@ class AttachedCluster(Cluster):
             logs.unproven = dict.fromkeys(self.nodes, "no marker line could be written")
             prove_logs(self, logs, self.nodes)
         if conditions := self.attached_stack.initial_conditions():
-            self.log.record("stack", None, "initial", {"conditions": conditions})
+            self.log.add(InitialState(conditions=conditions))
         if self._rejoiner.commands:
             self._rejoiner.due(self.stack.state())
 

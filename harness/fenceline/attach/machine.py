@@ -21,6 +21,7 @@ from fenceline.core.errors import FaultError, FencelineError, MachineError, Time
 from fenceline.core.terminal import one_line
 from fenceline.core.wait import poll_until
 from fenceline.machines.protocol import Power
+from fenceline.model.event import DeviceReply, Paused, Resumed
 from fenceline.observe.guests import GuestObserver
 from fenceline.stacks.attached import FenceDevice
 
@@ -191,7 +192,7 @@ class AttachedMachine:
             with contextlib.suppress(FencelineError):  # the end of the run tries again, and reports a failure
                 were_off += [device] if switch.restore(device) else []
         if reported_ns or len(were_off) == len(switch.devices):
-            self._log.record("bmc", self.name, "bmc.done", {"action": "off", "ok": True}, reported_ns or start_ns)
+            self._log.add(DeviceReply(node=self.name, action="off", ok=True, t_ns=reported_ns or start_ns))
         devices = one_line(" and ".join(map(str, switch.devices)))
         outcome = (
             "Another machine may have lost its power, and is switched on again" if were_off else "Check the device"
@@ -256,7 +257,7 @@ class AttachedMachine:
         start_ns = self._log.clock.now_ns()
         self.session.call("freeze", _STOP_TIMEOUT_S, pid_file=FROZEN_PIDS, unit=UNIT)
         self.is_paused = True
-        self._log.record("machine", self.name, "power.paused", late_ns=self._log.clock.now_ns() - start_ns)
+        self._log.add(Paused(node=self.name, late_ns=self._log.clock.now_ns() - start_ns))
         self._change_firewall(script)
 
     def resume(self) -> None:
@@ -264,7 +265,7 @@ class AttachedMachine:
         self.agent.require_safe_to_undo(_PAUSE)
         if not self.is_paused:  # it was fenced meanwhile
             return
-        self._log.record("machine", self.name, "power.resumed")
+        self._log.add(Resumed(node=self.name))
         self.agent.thaw(_PAUSE)
         self.is_paused = False
         self.agent.undo(_PAUSE)

@@ -15,7 +15,7 @@ from fenceline.attach.settings import FILE, AttachSettings
 from fenceline.core.clock import Flag, Task
 from fenceline.core.errors import FencelineError
 from fenceline.core.terminal import one_line
-from fenceline.model.event import Event
+from fenceline.model.event import Event, ManualStep
 from fenceline.model.topology import Topology
 from fenceline.observe.log import EventLog
 from fenceline.stacks.state import ClusterState
@@ -62,7 +62,7 @@ class StackStarter:
             with contextlib.suppress(FencelineError):  # it may have been fenced again
                 boot = node.session.relay.boot
                 if node.agent.start_stack():
-                    self._log.record("scenario", node.name, "manual", {"action": "start"})
+                    self._log.add(ManualStep(node=node.name, action="start"))
                 self._handled[node.name] = boot
                 return
 
@@ -97,7 +97,7 @@ class Rejoiner:
         """Run the command of ``service`` on the node ``former``. If it fails, the run stops as BROKEN."""
         self._owners.remove((service, former))
         node, name = self._nodes[former], shlex.quote(self._settings.nodes[owner].name)
-        self._log.record("scenario", former, "manual", {"action": "rejoin"})
+        self._log.add(ManualStep(node=former, action="rejoin"))
         try:
             node.session.run(f"export ACTIVE_NODE={name}; {self.commands[service]}", self._settings.boot_timeout)
         except FencelineError as error:

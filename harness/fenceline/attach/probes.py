@@ -12,13 +12,14 @@ from fenceline.attach.clock_offset import ClockOffset
 from fenceline.attach.relay import RelaySession
 from fenceline.attach.settings import EACH_NODE, FILE, AttachError, AttachSettings
 from fenceline.core.clock import Flag, Task
+from fenceline.model.event import HarnessFailure, Request
 from fenceline.model.topology import Topology
 from fenceline.observe.client import ClientObserver
 from fenceline.observe.command import CommandDialogue
 from fenceline.observe.dialogue import Dialogue, HttpDialogue, TlsDialogue
 from fenceline.observe.log import EventLog
 from fenceline.observe.loop import ObserverLoop
-from fenceline.observe.targets import Target, target_fields
+from fenceline.observe.targets import Target
 
 _POLL_INTERVAL_S, _POLL_TIMEOUT_S = 0.05, 10.0
 _URL_INTERVAL_S, _COMMAND_INTERVAL_S = 0.05, 0.5
@@ -138,7 +139,7 @@ class RemoteClient(LiveClient):
             poll = self._session.relay.send("poll", folder="", lease="", owner="", offsets={})
             if not poll.has_ended.wait(_POLL_TIMEOUT_S) or poll.reply is None:
                 if not self._stopping.is_set():
-                    self._log.record("scenario", None, "broken", {"reason": "the probe host does not answer"})
+                    self._log.add(HarnessFailure(reason="the probe host does not answer"))
                 return
             reading = ClockOffset.measured(poll.sent_ns, int(poll.reply["ns"]), poll.ended_ns)
             between, clock = (clock or reading).combined(reading)
@@ -147,12 +148,16 @@ class RemoteClient(LiveClient):
 
     def _record(self, result: dict[str, Any], clock: ClockOffset) -> None:
         target, (t_ns, error_ns) = self._all_targets[result["target"]], clock.convert(int(result["ns"]))
-        data = {
-            "service": target.service,
-            "ok": result["error"] is None,
-            "sent_ns": t_ns - int(result["ns"] - result["sent_ns"]),
-            "from": None,
-            "status": None,
-            "error": result["error"],
-        } | ({"connect_ns": result["connect_ns"]} if "connect_ns" in result else {})
-        self._log.record("client", None, self.kind, data | target_fields(target), t_ns, error_ns)
+        self._log.add(
+            Request(
+                kind=self.kind,
+                t_ns=t_ns,
+                late_ns=error_ns,
+                service=target.service,
+                ok=result["error"] is None,
+                sent_ns=t_ns - int(result["ns"] - result["sent_ns"]),
+                recipient=target.node,
+                error=result["error"],
+                connect_ns=result.get("connect_ns", 0),
+            )
+        )

@@ -17,7 +17,7 @@ from fenceline.attach.spool import SpoolReader
 from fenceline.attach.stop import LiveLog
 from fenceline.core.clock import SECOND, Flag, Task
 from fenceline.core.errors import FencelineError
-from fenceline.model.event import Event
+from fenceline.model.event import ConsideredFenced, Event, HarnessFailure, PoweredOff, PoweredOn
 
 _POLL_INTERVAL_S = 0.1
 #: An answer is overdue after this time, or after twice the longest of the recent round trips.
@@ -113,11 +113,11 @@ class NodeWatch:
             return
         message = f"{self._session.node}: {reason}"
         if self._log.stop_switch.reason != message:
-            self._log.record("scenario", None, "broken", {"reason": message})
+            self._log.add(HarnessFailure(reason=message))
         self._log.stop_switch.stop(message)
 
     def _note_claim(self, event: Event) -> None:
-        if event.kind == "fenced" and event.data["target"] == self._session.node:
+        if isinstance(event, ConsideredFenced) and event.target == self._session.node:
             self.claimed_ns = event.t_ns
 
     def _run(self) -> None:
@@ -196,7 +196,7 @@ class NodeWatch:
         why = self.expected_reason or ("poweroff" if overdue_ns is None and not is_fenced else self._default_reason)
         self._spool.end_boot(self._session.relay.boot, off_ns)
         self._session.close()
-        self._log.record("machine", self._session.node, "power.off", {"why": why}, off_ns, off_ns - self._alive_ns)
+        self._log.add(PoweredOff(node=self._session.node, why=why, t_ns=off_ns, late_ns=off_ns - self._alive_ns))
         self.expected_reason, self.is_cut, self.may_stall_until_s = None, False, 0.0
         self._on_power(False)
         self.is_up = False
@@ -214,9 +214,7 @@ class NodeWatch:
             self._record_off(overdue_ns, boot_ns)
         if relay.boot == self._session.relay.boot:
             self.give_up("it was taken for off, but it kept running")
-        self._log.record(
-            "machine", self._session.node, "power.on", {}, max(boot_ns, self._off_ns + 1, self._released_ns)
-        )
+        self._log.add(PoweredOn(node=self._session.node, t_ns=max(boot_ns, self._off_ns + 1, self._released_ns)))
         self._session.connect(relay)
         self._alive_ns = self._leased_ns = poll.sent_ns
         self._on_power(True)

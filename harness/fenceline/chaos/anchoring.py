@@ -11,6 +11,7 @@ from pathlib import Path
 from fenceline.chaos.generation.moments import failover_moments
 from fenceline.chaos.outcome import Outcome
 from fenceline.judge.verdict import load_run
+from fenceline.model.event import EpisodeAction, EpisodeBegin
 from fenceline.model.load import TopologyError
 from fenceline.scenario.anchors import anchor_predicate
 
@@ -29,8 +30,8 @@ def moments_before(outcome: Outcome, number: int, service: str | None = None) ->
         events, topology = load_run(Path(outcome.folder))
     except (OSError, ValueError, TopologyError):
         return []
-    injection = next((event for event in events if event.kind == "chaos.hit" and event.data["number"] == number), None)
-    schedule_start = next((event for event in events if event.kind == "chaos"), None)
+    injection = next((event for event in events if isinstance(event, EpisodeAction) and event.number == number), None)
+    schedule_start = next((event for event in events if isinstance(event, EpisodeBegin)), None)
     if injection is None or schedule_start is None:
         return []
     recent = []

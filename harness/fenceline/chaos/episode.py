@@ -27,7 +27,7 @@ from fenceline.core.interrupts import uninterrupted
 from fenceline.core.paths import replace_file
 from fenceline.host.fork import ForkDied, ForkedProcess, InterruptedWithResult, abort_fork
 from fenceline.judge.verdict import load_run
-from fenceline.model.event import is_event
+from fenceline.model.event import EpisodeAction, EpisodeEnd, FaultConfirmed, PoweredOff, events_of, is_event
 from fenceline.model.load import load_with_overrides
 from fenceline.model.topology import Topology
 from fenceline.model.verdict import Judgement, Verdict
@@ -141,7 +141,7 @@ class EpisodeRunner:
             executor.run_until(second)
         except FencelineError:  # a run from cold fails in the same way, and saves the evidence
             abort_fork()
-        if any(map(is_event("power.off", why="crash"), self.pool.log.events())):
+        if any(map(is_event(PoweredOff, why="crash"), self.pool.log.events())):
             abort_fork()  # the host may have killed a kernel, which must not show in all later runs
         self.pool.pause(executor.context.run)
         return self._run_in_copy(schedule, origin)
@@ -236,9 +236,6 @@ class EpisodeRunner:
 def outcome_of(judgement: Judgement, context: ScenarioContext) -> Outcome:
     """Return the outcome of an episode, from its judgement and its event log."""
     events = context.run.log.events()
-    # A "chaos.hit" event describes one injection, and its "in_force" lists the active faults. The "course" of
-    # "chaos.end" is the sequence of cluster states.
-    injections = [event.data for event in events if event.kind == "chaos.hit"]
     # A safety violation gives FAIL even if the harness failed too. Accepting the violation must not hide that failure.
     results = judgement.results if judgement.verdict is Verdict.FAIL else ()
     violated = tuple(result.check for result in results if result.verdict is Verdict.FAIL)
@@ -248,13 +245,13 @@ def outcome_of(judgement: Judgement, context: ScenarioContext) -> Outcome:
         reason=judgement.reason,
         violated=violated,
         folder=str(context.run.folder),
-        confirmed=sum(event.kind == "fault.confirmed" for event in events),
+        confirmed=sum(isinstance(event, FaultConfirmed) for event in events),
         hits=tuple(
-            (injection["state"], injection["fault"], role, "+".join(sorted(set(injection["in_force"]))))
-            for injection in injections
-            for role in sorted(set(injection["roles"].values()))
+            (injection.state, injection.fault, role, "+".join(sorted(set(injection.active_faults))))
+            for injection in events_of(EpisodeAction, events)
+            for role in sorted(set(injection.roles.values()))
         ),
-        trace=tuple(next((event.data["course"] for event in reversed(events) if event.kind == "chaos.end"), ())),
+        trace=tuple(next((event.trace for event in reversed(events) if isinstance(event, EpisodeEnd)), ())),
         failovers=tuple(failover_durations(judgement)),
         redundancy=redundancy_duration(judgement),
         seconds=float(judgement.figures.get("seconds", 0.0)),

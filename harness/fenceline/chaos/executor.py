@@ -32,7 +32,7 @@ from fenceline.core.errors import ClusterError, FaultError, FencelineError
 from fenceline.core.project import current_project
 from fenceline.faults import ActiveFault, make_fault
 from fenceline.faults.requirements import local_environment, unmet_requirements
-from fenceline.model.event import Event
+from fenceline.model.event import EpisodeAction, EpisodeBegin, EpisodeEnd, Event, SkippedAction
 from fenceline.scenario.anchors import AnchoredAction, anchor_predicate
 from fenceline.scenario.context import ScenarioContext
 
@@ -95,8 +95,7 @@ class ScheduleExecutor:
             self._stop()
             with contextlib.suppress(ValueError):
                 log.listeners.remove(self._on_event)
-        # "course" is the sequence of states
-        log.record("scenario", None, "chaos.end", {"schedule": self.schedule.key, "course": self.tracker.states})
+        log.add(EpisodeEnd(schedule=self.schedule.key, trace=self.tracker.states))
         self.context.moments.mark_fault()
         return self.tracker
 
@@ -115,9 +114,7 @@ class ScheduleExecutor:
 
     def _begin(self) -> None:
         log, schedule = self.context.run.log, self.schedule
-        # the log keeps the former name of ``mode``
-        data = {"seed": schedule.seed, "profile": schedule.profile, "ground": schedule.mode}
-        self._start_ns = log.record("scenario", None, "chaos", data).t_ns
+        self._start_ns = log.add(EpisodeBegin(seed=schedule.seed, profile=schedule.profile, mode=schedule.mode)).t_ns
         with self._lock:
             self.tracker = track_states(log.events(), self.context.cluster.topology)
             log.listeners.append(self._on_event)
@@ -148,8 +145,7 @@ class ScheduleExecutor:
             self._execute_guarded(number, action)
 
     def _skip(self, number: int, action: Action, reason: str) -> None:
-        data = {"number": number, "fault": action.fault, "reason": reason}
-        self.context.run.log.record("scenario", None, "chaos.skipped", data)
+        self.context.run.log.add(SkippedAction(number=number, fault=action.fault, reason=reason))
         self.context.progress(f"  {action.fault}: skipped: {reason}")
 
     def _arm(self, number: int, action: Action) -> AnchoredAction:
@@ -290,19 +286,16 @@ class ScheduleExecutor:
             roles = {str(node): self.tracker.role(node, action.fault) for node in fault.targets} or {
                 "": self.tracker.role(None, action.fault)
             }
-        self.context.run.log.record(
-            "scenario",
-            None,
-            "chaos.hit",
-            {
-                "number": number,
-                "fault": action.fault,
-                "when": action.when,
-                "state": state,
-                "doing": activity,
-                "roles": roles,
-                "in_force": sorted(active.fault.name for active in self.context.cluster.faults.active),
-            },
+        self.context.run.log.add(
+            EpisodeAction(
+                number=number,
+                fault=action.fault,
+                when=action.when,
+                state=state,
+                doing=activity,
+                roles=roles,
+                active_faults=sorted(active.fault.name for active in self.context.cluster.faults.active),
+            )
         )
 
 

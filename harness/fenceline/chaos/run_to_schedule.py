@@ -15,6 +15,7 @@ from fenceline.faults import FAULTS
 from fenceline.judge.timeline.fault_records import FaultRecord, fault_records
 from fenceline.judge.timeline.history import History
 from fenceline.judge.verdict import load_run
+from fenceline.model.event import Healing, Ready
 from fenceline.model.run_folder import read_run_facts, reporting_bad_events
 
 
@@ -37,16 +38,16 @@ def schedule_of_run(folder: Path) -> Schedule:
         ) from error
     except (OSError, ValueError) as error:
         raise ScheduleError(f"{folder}: its run can't be read: {error}") from error
-    ready = next((event for event in events if event.kind == "ready"), None)
+    ready = next((event for event in events if isinstance(event, Ready)), None)
     if ready is None:
         raise ScheduleError(f"{folder}: its cluster never became ready, so there is nothing to replay")
     # Every run ends by healing its remaining faults. That is not part of the schedule.
-    end_ns = next((event.t_ns for event in events if event.kind == "healing"), events[-1].t_ns)
+    end_ns = next((event.t_ns for event in events if isinstance(event, Healing)), events[-1].t_ns)
     history = History(events, topology)
     with reporting_bad_events(folder):
         # The history leaves out damaged events, and a replay without one of the faults would be another run.
-        if damaged := history.malformed_events():
-            raise ValueError(damaged[0][1])
+        if damaged := history.malformed:
+            raise ValueError(damaged[0].problem)
         actions = tuple(
             _action(record, ready.t_ns, end_ns)
             for record in fault_records(history)
@@ -60,7 +61,7 @@ def schedule_of_run(folder: Path) -> Schedule:
     return parse_schedule(
         {
             **given,
-            "service": ready.data.get("service"),
+            "service": ready.service,
             "seed": facts.get("seed"),
             "boot_seed": facts.get("boot_seed"),
             "driver": facts.get("driver_used", facts.get("driver")),

@@ -8,13 +8,31 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 from enum import StrEnum
-from typing import Any
 
 from fenceline.core.clock import SECOND
 from fenceline.faults.base import affected_part_of
-from fenceline.judge.timeline.events import POWER_CUT_ACTIONS
 from fenceline.judge.timeline.resources import resource_key
-from fenceline.model.event import DECISION_SOURCE, Event, is_fencing
+from fenceline.model.event import (
+    Address,
+    AgentStart,
+    Decision,
+    DeviceReply,
+    DeviceRequest,
+    DrbdDisk,
+    DrbdRole,
+    Event,
+    HostWait,
+    Listen,
+    LoggedLine,
+    Mount,
+    Power,
+    Ready,
+    Reply,
+    Status,
+    Tick,
+    View,
+    is_fencing,
+)
 from fenceline.model.topology import Topology
 
 #: A membership counts as forming for this long after its last change.
@@ -74,47 +92,45 @@ class StateTracker:
     def add_event(self, event: Event) -> None:
         """Update the state with the next event."""
         self._now_ns = max(self._now_ns, event.t_ns)
-        node, kind, data = event.node, event.kind, event.data
-        is_power_cut = data.get("action") in POWER_CUT_ACTIONS
-        if kind.startswith("power.") and node is not None:
-            self._add_power_event(event, node)
-        elif kind == "quorum" and node in self._members and not self.topology.stack.moves_addresses_only:
-            membership = bool(data.get("quorate")), frozenset(data.get("members") or ())
-            if self._quorum.get(node) != membership:
-                self._quorum[node], self._membership_changed_ns = membership, event.t_ns
-        elif kind == "bmc.request" and is_power_cut and node is not None:
-            self._fencing_since_ns[node] = event.t_ns
-        elif kind == "bmc.done" and is_power_cut and node is not None and self._power.get(node) == "off":
-            self._fencing_since_ns.pop(node, None)  # It was already off, so no power event will follow.
-        elif kind == "agent.start" and node is not None:  # Fenceline's guest agent has started, as it does at boot.
-            self._drop_resources_of(node)
-        elif kind in ("mount", "address", "listen", "drbd.role") and node is not None:
-            self._add_resource_event(event, node)
-        elif kind == "drbd.disk" and node is not None:
-            self._replicas[str(data.get("resource")), node] = data.get("disk") == "UpToDate"
-        elif kind == "reply":
-            self._last_request_ns[data["service"]] = event.t_ns
-            if data.get("ok"):
-                self._last_good_replies[data["service"]] = event.t_ns, self._server(data)
-            if event.t_ns - self._evaluated_ns < _EVALUATION_INTERVAL_NS:
-                return  # There are hundreds of replies a second.
-        elif kind == "state":  # The status that the cluster software reports, not a ``State``.
-            self._leader, self._has_leader = data.get("coordinator"), data.get("coordinator") is not None
-        elif kind == "ready":
-            self._ready = True
-        # These change no state: a guest agent's sign of life, a log line, and the time spent waiting for a host CPU.
-        if kind not in ("tick", "log", "host.waited") and event.source != DECISION_SOURCE:
+        match event:
+            case Power():
+                self._add_power_event(event)
+            case View() if event.node in self._members and not self.topology.stack.moves_addresses_only:
+                if self._quorum.get(event.node) != (membership := (event.quorate, event.members)):
+                    self._quorum[event.node], self._membership_changed_ns = membership, event.t_ns
+            case DeviceRequest(cuts_power=True):
+                self._fencing_since_ns[event.node] = event.t_ns
+            case DeviceReply(cuts_power=True) if self._power.get(event.node) == "off":
+                self._fencing_since_ns.pop(event.node, None)  # It was already off, so no power event will follow.
+            case AgentStart():
+                self._drop_resources_of(event.node)
+            case Mount() | Address() | Listen() | DrbdRole():
+                self._add_resource_event(event)
+            case DrbdDisk():
+                self._replicas[event.resource, event.node] = event.disk == "UpToDate"
+            case Reply():
+                self._last_request_ns[event.service] = event.t_ns
+                if event.ok:
+                    self._last_good_replies[event.service] = event.t_ns, self._server(event)
+                if event.t_ns - self._evaluated_ns < _EVALUATION_INTERVAL_NS:
+                    return  # There are hundreds of replies a second.
+            case Status():
+                self._leader, self._has_leader = event.coordinator, event.coordinator is not None
+            case Ready():
+                self._ready = True
+        if not isinstance(event, Tick | LoggedLine | HostWait | Decision):  # these change no state
             self._record_state()
 
-    def _server(self, reply: dict[str, Any]) -> str | None:
+    def _server(self, reply: Reply) -> str | None:
         """Return the node that served a good ``reply``. Behind a load balancer, that is the director with the VIP."""
-        service = self.topology.services.get(reply["service"])
+        service = self.topology.services.get(reply.service)
         if service is None or not service.real_servers or service.vip is None:
-            return reply.get("from")
+            return reply.sender
         holders = self._holders.get(("address", str(service.vip.address)), set())
         return next(iter(holders)) if len(holders) == 1 else None
 
-    def _add_power_event(self, event: Event, node: str) -> None:
+    def _add_power_event(self, event: Power) -> None:
+        node = event.node
         self._power[node] = event.kind.removeprefix("power.")
         if event.kind == "power.off":
             self._fencing_since_ns.pop(node, None)
@@ -127,20 +143,19 @@ class StateTracker:
         for holders in self._holders.values():
             holders.discard(node)
 
-    def _add_resource_event(self, event: Event, node: str) -> None:
-        data = event.data
+    def _add_resource_event(self, event: Mount | Address | Listen | DrbdRole) -> None:
         key: tuple[str, str | int]
-        if event.kind == "mount":
-            key = "mount", data["mountpoint"]
-        elif event.kind == "address":
-            key = "address", str(data["ip"]).split("/")[0]
-        elif event.kind == "listen":
-            key = "listen", int(data["port"])
-        else:
-            key = "primary", str(data["resource"])
-        is_held = bool(data.get("mounted") or data.get("present") or data.get("role") == "Primary")
+        match event:
+            case Mount():
+                key, is_held = ("mount", event.mountpoint), event.mounted
+            case Address():
+                key, is_held = ("address", event.ip.split("/")[0]), event.present
+            case Listen():
+                key, is_held = ("listen", event.port), event.present
+            case DrbdRole():
+                key, is_held = ("primary", event.resource), event.role == "Primary"
         holders = self._holders.setdefault(key, set())
-        (holders.add if is_held else holders.discard)(node)
+        (holders.add if is_held else holders.discard)(event.node)
 
     # Derived state.
 

@@ -29,6 +29,7 @@ from fenceline.fencing.pdu import PduRack
 from fenceline.journal.journal import Journal
 from fenceline.machines.network.protocols import Networks
 from fenceline.machines.protocol import Machine, Power, PowerSwitchable, Session
+from fenceline.model.event import HealthCheck, Paused, PoweredOff, PoweredOn, Status, UnansweredQuery
 from fenceline.model.topology import Topology
 from fenceline.observe.append_client import AppendClient
 from fenceline.observe.capture import Capture
@@ -152,14 +153,17 @@ class Cluster(ABC):
         try:
             state = self.stack.state(node)
         except ClusterSilent as silent:
-            self.log.record(
-                "stack",
-                node,
-                "state.unknown",
-                {"asked_ns": start_ns, "nodes": silent.nodes, "unreachable": silent.unreachable, "error": str(silent)},
+            self.log.add(
+                UnansweredQuery(
+                    node=node,
+                    asked_ns=start_ns,
+                    nodes=frozenset(silent.nodes),
+                    unreachable=frozenset(silent.unreachable),
+                    error=str(silent),
+                )
             )
             raise
-        self.log.record("stack", state.seen_by, "state", state.as_dict())
+        self.log.add(Status(node=state.seen_by, data=state.as_dict()))
         return state
 
     def poll(
@@ -183,20 +187,19 @@ class Cluster(ABC):
     def problems(self) -> list[str]:
         """Return the cluster's health problems, and record them. Empty if it is formed, healthy and answering."""
         asked_ns, problems = self.clock.now_ns(), health_problems(self)
-        pinned = {"pinned": sorted(self.pinned_services)} if self.pinned_services else {}
-        doubt = {"failover_doubt": self.failover_doubt} if self.failover_doubt else {}
-        self.log.record("stack", None, "health", {"asked_ns": asked_ns, "problems": problems, **pinned, **doubt})
+        pinned, doubt = sorted(self.pinned_services or ()), self.failover_doubt
+        self.log.add(HealthCheck(asked_ns=asked_ns, problems=problems, pinned=pinned, failover_doubt=doubt))
         return problems
 
     def baseline(self) -> None:
         """Record the current power, mounts, addresses and quorum as the first events of a scenario's log."""
         for node, machine in self.machines.items():
             if machine.power() is Power.OFF:
-                self.log.record("machine", node, "power.off", {"baseline": True, "why": "baseline"})
+                self.log.add(PoweredOff(node=node, baseline=True, why="baseline"))
             else:
-                self.log.record("machine", node, "power.on", {"baseline": True})
+                self.log.add(PoweredOn(node=node, baseline=True))
             if machine.power() is Power.PAUSED:
-                self.log.record("machine", node, "power.paused", {"baseline": True})
+                self.log.add(Paused(node=node, baseline=True))
             self.agents.baseline(node)
 
     def down(self) -> None:

@@ -12,7 +12,7 @@ from typing import Any
 
 from fenceline.core.errors import FencelineError, StartFailed
 from fenceline.core.terminal import one_line
-from fenceline.model.event import Event
+from fenceline.model.event import Decision, Event
 from fenceline.model.topology import Topology
 
 #: A resource that fails this often on one node during the first start is restarted in a loop.
@@ -28,7 +28,7 @@ class _Attempts:
 
     failed_starts: int = 0
     failures: int = 0
-    failure: Event | None = None
+    failure: Decision | None = None
 
 
 @dataclass(frozen=True)
@@ -37,7 +37,7 @@ class FailedStart:
 
     resource: str
     nodes: tuple[str, ...]
-    operation: Event
+    operation: Decision
 
     @property
     def has_timed_out(self) -> bool:
@@ -45,12 +45,12 @@ class FailedStart:
         return _is_timeout(self.operation)
 
 
-def _node_of(operation: Event) -> str:
-    return str(operation.data.get("on") or operation.node)
+def _node_of(operation: Decision) -> str:
+    return str(operation.on or operation.node)
 
 
-def _is_timeout(operation: Event) -> bool:
-    return "timed out" in str(operation.data.get("result")).lower()
+def _is_timeout(operation: Decision) -> bool:
+    return "timed out" in operation.result.lower()
 
 
 def failed_start(topology: Topology, events: Iterable[Event], is_time_up: bool) -> FailedStart | None:
@@ -81,13 +81,13 @@ def _attempts(events: Iterable[Event]) -> dict[str, dict[str, _Attempts]]:
     """Return {resource: {node: attempts}} for the nodes that started a resource or saw it fail."""
     by_resource: dict[str, dict[str, _Attempts]] = defaultdict(lambda: defaultdict(_Attempts))
     for event in events:
-        if event.kind not in ("operation.begin", "operation.end") or "resource" not in event.data:
+        if not (isinstance(event, Decision) and event.kind.startswith("operation.") and event.resource):
             continue
-        action, result = event.data.get("action"), str(event.data.get("result", "ok"))
+        action, result = event.action, event.result or "ok"
         has_failed = not result.startswith(_SUCCESS)
         # A monitor times out on a busy host too.
         if action == "start" or (action == "monitor" and has_failed and not _is_timeout(event)):
-            attempts = by_resource[event.data["resource"]][_node_of(event)]
+            attempts = by_resource[event.resource][_node_of(event)]
             attempts.failure = event if has_failed else None
             attempts.failures += has_failed
             attempts.failed_starts += has_failed and action == "start"
@@ -108,7 +108,7 @@ def _candidates(topology: Topology, resource: str) -> tuple[tuple[str, ...], int
 
 def start_error(cluster: Any, failed: FailedStart) -> StartFailed:
     """Return the error for ``failed``, with what the resource itself reported on the node of its last failure."""
-    operation, agent, lines = failed.operation.data, "", []
+    operation, agent, lines = failed.operation, "", []
     node = _node_of(failed.operation)
     with contextlib.suppress(FencelineError):  # the node may have been fenced for a failed stop
         agent = next((known.agent for known in cluster.state().resources if known.name == failed.resource), "")
@@ -116,11 +116,11 @@ def start_error(cluster: Any, failed: FailedStart) -> StartFailed:
             lines = _unit_output(cluster, node, agent.removeprefix("systemd:"))
     lines = lines or _logged_errors(cluster, node, failed.resource)
     output = " | ".join(one_line(cluster.log.mask(line))[:_MAX_LINE_LENGTH] for line in lines[-_MAX_LINES:])
-    what = "does not start" if operation["action"] == "start" else "stops again after each start"
+    what = "does not start" if operation.action == "start" else "stops again after each start"
     return StartFailed(
         f"{failed.resource}{f' ({agent})' if agent else ''} {what} on {', '.join(failed.nodes)}: "
         + (f"{output} " if output else "")
-        + f"({operation['action']} on {node}: {one_line(operation['result']).strip()})",
+        + f"({operation.action} on {node}: {one_line(operation.result).strip()})",
         failed.resource,
     )
 
@@ -142,8 +142,8 @@ def _logged_errors(cluster: Any, node: str, resource: str) -> list[str]:
     own_source, output = re.compile(rf"\({name}\)"), re.compile(rf"\b{name}_(?:start|monitor)_.* output \[ (.*) \]")
     node_logs, printed, errors = cluster.log.node_logs, list[str](), list[str]()
     for line in node_logs.lines.events() if node_logs else ():
-        if line.node == node and (match := output.search(line.data["line"])):
+        if line.node == node and (match := output.search(line.line)):
             printed += match[1].split("\\n")
-        elif line.node == node and own_source.search(line.source) and line.data["level"] in _ERROR_LEVELS:
-            errors.append(line.data["line"])
+        elif line.node == node and own_source.search(line.source) and line.level in _ERROR_LEVELS:
+            errors.append(line.line)
     return list(dict.fromkeys(filter(None, map(str.strip, printed + errors))))

@@ -11,7 +11,7 @@ from fenceline.core.errors import FailoverUnknown, FencelineError
 from fenceline.judge.timeline.resources import serves_clients
 from fenceline.machines.protocol import Power
 from fenceline.model.cluster_status import status_problems, unmanaged_problems
-from fenceline.model.event import is_event
+from fenceline.model.event import FaultBegin, is_event
 from fenceline.model.storage import storage_kinds_in
 from fenceline.stacks.state import ClusterState
 
@@ -63,7 +63,7 @@ def _should_check_fencing(cluster: ClusterHandle) -> bool:
     """Return whether there were faults or commands, and no active one slows a fence device."""
     faults = cluster.faults.active if cluster.faults else ()
     is_slowed = any(active.fault.impact(cluster.topology).fencing_slower for active in faults)
-    return not is_slowed and any(map(is_event("fault.begin"), cluster.log.events()))
+    return not is_slowed and any(map(is_event(FaultBegin), cluster.log.events()))
 
 
 def _failover_problems(cluster: ClusterHandle, state: ClusterState) -> list[str]:

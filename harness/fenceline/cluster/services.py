@@ -107,7 +107,7 @@ class Services:
             )
         except Timeout:
             return self.owner(service)
-        holders = [event.data["from"]]
+        holders = [event.sender]
         if settings.vip and (settings.real_servers or holders == [None]):
             vip = f"address {settings.vip.address}"
             holders = [

@@ -15,7 +15,7 @@ from fenceline.judge.timeline.intervals import Span
 from fenceline.machines.console import last_lines
 from fenceline.machines.protocol import Power
 from fenceline.model.cluster_status import FailedAction
-from fenceline.model.event import is_event
+from fenceline.model.event import AgentStart, LockTest, PoweredOff, PoweredOn, Reply, events_of, is_event
 from fenceline.model.host_access import project_files
 
 #: Seconds within which an NFS client tests its lock once the server's grace period is over. It retries with a backoff
@@ -64,7 +64,7 @@ class Waits:
         log = self._cluster.log
         for service in self._cluster.client.services:
             log.wait_for(
-                lambda event, service=service: event.kind == "reply" and event.data["service"] == service,
+                lambda event, service=service: isinstance(event, Reply) and event.service == service,
                 within,
                 f"a client to probe {service}",
             )
@@ -82,7 +82,7 @@ class Waits:
         cluster.append_client.wait_acknowledged(within)
         for name, service in cluster.topology.services.items():
             if service.nfs_client is not None:
-                is_held = is_event("nfs.lock", service.nfs_client.node, service=name, state="held")
+                is_held = is_event(LockTest, service.nfs_client.node, service=name, state="held")
                 cluster.log.wait_for(is_held, within, f"{service.nfs_client.node} to lock a file on {name}", since_ns)
                 # nfsdcld's record of a new client survives a power cut only after the file system's next commit.
                 cluster.session(cluster.services.owner(name)).run(f"sync --file-system {_NFS_STATE}", check=False)
@@ -99,7 +99,7 @@ class Waits:
         cluster.client.wait_for_lost_probes()
 
     def _lock_test(self, service: str, within: float) -> None:
-        since_ns, is_report = self._cluster.clock.now_ns(), is_event("nfs.lock", service=service)
+        since_ns, is_report = self._cluster.clock.now_ns(), is_event(LockTest, service=service)
         with contextlib.suppress(Timeout):
             self._cluster.log.wait_for(
                 lambda event: is_report(event) and event.t_ns - event.late_ns >= since_ns,
@@ -183,17 +183,15 @@ class Waits:
     def _runs_user_files_on_working_machines(self) -> bool:
         """Return whether the cluster runs the user's files, and all its members booted and stayed on."""
         topology, events = self._cluster.topology, self._cluster.log.events()
-        booted = {event.node for event in events if event.kind == "agent.start"}
-        has_lost_power = any(event.kind == "power.off" for event in events)
+        booted = {event.node for event in events if isinstance(event, AgentStart)}
+        has_lost_power = any(isinstance(event, PoweredOff) for event in events)
         is_own = topology.stack.runs_own_configuration or any(project_files(topology))
         return is_own and booted >= set(topology.cluster_nodes) and not has_lost_power
 
     def _probe_errors(self) -> str:
         """Return a clause for each service whose last probe failed."""
-        replies = {event.data["service"]: event.data for event in self._cluster.log.events() if event.kind == "reply"}
-        return "".join(
-            f"; the last probe of {name}: {last['error']}" for name, last in replies.items() if not last["ok"]
-        )
+        replies = {reply.service: reply for reply in events_of(Reply, self._cluster.log.events())}
+        return "".join(f"; the last probe of {name}: {last.error}" for name, last in replies.items() if not last.ok)
 
     def _machine_stays_off(self) -> bool:
         """Return whether a machine is off and stays off. A BMC that reboots it would power it on within seconds."""
@@ -203,7 +201,7 @@ class Waits:
             return False
         try:
             cluster.log.wait_for(
-                lambda event: event.kind == "power.on" and event.node == off,
+                lambda event: isinstance(event, PoweredOn) and event.node == off,
                 5.0,
                 f"{off} to be switched on",
                 cluster.clock.now_ns(),

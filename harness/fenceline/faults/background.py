@@ -12,6 +12,7 @@ from typing import TYPE_CHECKING, Any
 
 from fenceline.core.clock import Clock, Flag, Task
 from fenceline.core.errors import FaultError, FencelineError
+from fenceline.model.event import HarnessFailure
 
 if TYPE_CHECKING:
     from fenceline.faults.cluster_handle import ClusterHandle
@@ -83,7 +84,7 @@ def start_worker(cluster: ClusterHandle, fault: Any, iteration: Iteration, pause
         raise FaultError(f"{fault.name} is already active")
 
     def report_bug(reason: str) -> None:
-        cluster.log.record("scenario", None, "broken", {"reason": reason})
+        cluster.log.add(HarnessFailure(reason=reason))
 
     workers[fault] = Worker(f"fault {fault.name}", iteration, pause_s, report_bug, cluster.clock)
 

@@ -17,7 +17,16 @@ from fenceline.core.registry import Registry
 from fenceline.faults.claims import Claim, ClaimTracker, OneShot, ended_by_restart_of, power_claim
 from fenceline.faults.parameters import Node, parse_parameters, types_of
 from fenceline.faults.step_text import StepText
-from fenceline.model.event import is_event
+from fenceline.model.event import (
+    FaultBegin,
+    FaultConfirmed,
+    FaultHealed,
+    FaultInjected,
+    FaultUnconfirmed,
+    FaultUnhealed,
+    PoweredOff,
+    is_event,
+)
 
 if TYPE_CHECKING:
     from fenceline.faults.cluster_handle import ClusterHandle, Effect
@@ -140,14 +149,14 @@ def ending_fields(fault: Fault, topology: Topology) -> dict[str, Any]:
     """Return the fields of the ``fault.begin`` event that describe how a fault ends if it is not healed.
 
     Returns:
-        The keys that apply, out of ``borne_s`` (seconds for which the cluster tolerates it), ``lasts_s`` (seconds until
+        The keys that apply, out of ``tolerated_s`` (seconds that the cluster tolerates it), ``lasts_s`` (seconds until
         it ends), ``once`` (it is over as soon as it is injected) and ``gone_with`` (the machines whose restart ends
         it).
     """
     event_fields: dict[str, Any] = {}
     tolerated_s = fault.tolerated_s(topology) if hasattr(fault, "tolerated_s") else 0.0
     if tolerated_s:
-        event_fields["borne_s"] = tolerated_s
+        event_fields["tolerated_s"] = tolerated_s
     if duration_of(fault) is not None:
         event_fields["lasts_s"] = duration_of(fault)
     if isinstance(fault, OneShot):
@@ -267,60 +276,50 @@ class FaultControl:
             FaultError: If the fault is refused, cannot be injected or has no effect. The run is then INVALID.
         """
         self._before_change()
-        # In the event log, "cost" is the fault's impact and "drawn" marks a generated fault. "undone" means that the
-        # cluster accepted a command but did not carry it out.
         log = self._cluster.log
         parameters = asdict(fault)
         refusal = self.refusal_reason(fault)
         if refusal is not None:
             # Nothing was injected, so there is no impact and nothing to heal. The judge must still see the attempt.
             fault_id = next(self._ids)
-            log.record(
-                "fault",
-                None,
-                "fault.begin",
-                {"id": fault_id, "fault": fault.name, "targets": list(fault.targets), "params": parameters, "cost": {}},
+            log.add(
+                FaultBegin(
+                    id=str(fault_id),
+                    fault=fault.name,
+                    targets=list(fault.targets),
+                    params=parameters,
+                )
             )
-            log.record("fault", None, "fault.unconfirmed", {"id": fault_id, "reason": refusal})
+            log.add(FaultUnconfirmed(id=str(fault_id), reason=refusal))
             raise FaultError(refusal)
         entry = self._cluster.journal.begin("fault", name=fault.name, parameters=parameters)
         fault_id = next(self._ids)
-        begin_event = log.record(
-            "fault",
-            None,
-            "fault.begin",
-            {
-                "id": fault_id,
-                "fault": fault.name,
-                "targets": list(fault.targets),
-                "params": parameters,
-                "cost": fault.impact(self._cluster.topology).as_dict(),
-                **({"drawn": True} if generated else {}),
+        begin_event = log.add(
+            FaultBegin(
+                id=str(fault_id),
+                fault=fault.name,
+                targets=list(fault.targets),
+                params=parameters,
+                impact=fault.impact(self._cluster.topology),
+                is_generated=generated,
                 **ending_fields(fault, self._cluster.topology),
-            },
+            )
         )
         active = ActiveFault(fault_id, fault, entry, begin_event.t_ns)
         self.active.append(active)
         try:
             self._cluster.backend.undo.hold(self._cluster, fault)
             fault.inject(self._cluster)
-            log.record("fault", None, "fault.injected", {"id": fault_id})
+            log.add(FaultInjected(id=str(fault_id)))
             active.evidence = fault.confirm(self._cluster, begin_event.t_ns)
         except FencelineError as error:
-            log.record(
-                "fault",
-                None,
-                "fault.unconfirmed",
-                {
-                    "id": fault_id,
-                    "reason": error.message,
-                    **({"undone": True} if isinstance(error, CommandIgnored) else {}),
-                },
+            log.add(
+                FaultUnconfirmed(id=str(fault_id), reason=error.message, was_ignored=isinstance(error, CommandIgnored))
             )
             raise FaultError(
                 f"the fault {fault.name} on {', '.join(fault.targets) or 'the cluster'} had no effect: {error.message}"
             ) from error
-        log.record("fault", None, "fault.confirmed", {"id": fault_id, "evidence": active.evidence})
+        log.add(FaultConfirmed(id=str(fault_id), evidence=active.evidence))
         return active
 
     def refusal_reason(self, fault: Fault) -> str | None:
@@ -370,13 +369,13 @@ class FaultControl:
             else:
                 evidence = self._heal_and_confirm(active.fault)
         except FencelineError as error:
-            log.record("fault", None, "fault.unhealed", {"id": active.id, "reason": error.message})
+            log.add(FaultUnhealed(id=str(active.id), reason=error.message))
             raise
         active.healed = True
         self.active.remove(active)
         self._cluster.journal.done(active.entry)
         seconds = round(log.clock.now() - start_s, 3)
-        log.record("fault", None, "fault.healed", {"id": active.id, "evidence": evidence, "seconds": seconds})
+        log.add(FaultHealed(id=str(active.id), evidence=evidence, seconds=seconds))
 
     def _heal_and_confirm(self, fault: Fault) -> dict[str, Any]:
         """Heal a fault and return the evidence.
@@ -401,7 +400,7 @@ class FaultControl:
     def _has_lost_a_machine(self, since_ns: int, error: FencelineError) -> bool:
         within = 0.0 if isinstance(error, FaultError) else _POWER_OFF_DELAY_S
         try:
-            self._cluster.log.wait_for(is_event("power.off"), within, "a machine to lose power", since_ns)
+            self._cluster.log.wait_for(is_event(PoweredOff), within, "a machine to lose power", since_ns)
         except Timeout:
             return False
         return True

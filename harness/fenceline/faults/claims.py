@@ -13,7 +13,7 @@ from collections.abc import Callable, Iterable
 from dataclasses import asdict, dataclass
 from typing import TYPE_CHECKING, Any, Protocol
 
-from fenceline.model.event import Event
+from fenceline.model.event import Event, PoweredOn
 
 if TYPE_CHECKING:
     from fenceline.core.clock import Clock
@@ -104,7 +104,7 @@ class ClaimTracker:
         restarted = {
             event.node
             for event in self._events()
-            if event.kind == "power.on" and event.t_ns > active.begun_ns and not event.data.get("baseline")
+            if isinstance(event, PoweredOn) and event.t_ns > active.begun_ns and not event.baseline
         }
         return claims - {claim for claim in machine_claims if claim.machine in restarted}
 

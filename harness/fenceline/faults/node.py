@@ -14,6 +14,7 @@ from fenceline.faults.base import Fault, OnNode, is_event, wait_for_event
 from fenceline.faults.claims import Claim, guest_claim, power_claim
 from fenceline.faults.step_text import StepText
 from fenceline.machines.protocol import Power
+from fenceline.model.event import AgentStart, PoweredOff, PoweredOn, Tick
 from fenceline.stacks.attached import AttachedStack
 
 if TYPE_CHECKING:
@@ -34,7 +35,7 @@ def confirm_silent(cluster: ClusterHandle, node: str, seconds: float = SILENCE_S
     since_ns = cluster.clock.now_ns()
     for _ in range(3):
         try:
-            tick, _ = cluster.log.wait_for(is_event("tick", node), seconds, f"a tick of {node}", since_ns)
+            tick, _ = cluster.log.wait_for(is_event(Tick, node), seconds, f"a tick of {node}", since_ns)
         except Timeout:
             return
         since_ns = tick.t_ns + 1  # in virtual time the clock has not advanced since that tick
@@ -47,7 +48,7 @@ def wait_for_tick(cluster: ClusterHandle, node: str, within: float) -> float:
     Raises:
         FaultError: If there is none in ``within`` seconds.
     """
-    return wait_for_event(cluster, is_event("tick", node), within, f"a tick of {node}'s agent", cluster.clock.now_ns())
+    return wait_for_event(cluster, is_event(Tick, node), within, f"a tick of {node}'s agent", cluster.clock.now_ns())
 
 
 def wait_until_reachable(cluster: ClusterHandle, node: str) -> float:
@@ -69,7 +70,7 @@ def switch_on(cluster: ClusterHandle, node: str) -> None:
 
 def lost_power_since(cluster: ClusterHandle, node: str, since_ns: int) -> bool:
     """Return whether a node has lost power since ``since_ns``, which usually means that it was fenced."""
-    return any(is_event("power.off", node)(event) for event in cluster.log.events() if event.t_ns >= since_ns)
+    return any(is_event(PoweredOff, node)(event) for event in cluster.log.events() if event.t_ns >= since_ns)
 
 
 def wait_for_boot(cluster: ClusterHandle, node: str, since_ns: int, extra_s: float = 0.0) -> float:
@@ -79,7 +80,7 @@ def wait_for_boot(cluster: ClusterHandle, node: str, since_ns: int, extra_s: flo
         FaultError: If that takes more than ``extra_s`` seconds longer than a boot may.
     """
     return wait_for_event(
-        cluster, is_event("agent.start", node), extra_s + cluster.boot_deadline, f"{node} to boot again", since_ns
+        cluster, is_event(AgentStart, node), extra_s + cluster.boot_deadline, f"{node} to boot again", since_ns
     )
 
 
@@ -91,7 +92,7 @@ def start_component(cluster: ClusterHandle, node: str, component: str) -> bool:
 def has_rebooted_during(cluster: ClusterHandle, node: str, fault: Fault | None = None) -> bool:
     """Return whether ``node`` was switched on since the active ``fault`` began, or since any active fault did."""
     begun_ns = [active.begun_ns for active in cluster.faults.active if fault is None or active.fault is fault]
-    since_ns, is_boot = min(begun_ns, default=math.inf), is_event("power.on", node, baseline=None)
+    since_ns, is_boot = min(begun_ns, default=math.inf), is_event(PoweredOn, node, baseline=False)
     return any(event.t_ns > since_ns and is_boot(event) for event in cluster.log.events())
 
 

@@ -19,7 +19,7 @@ from fenceline.fencing.ipmi import FAILED, NOT_IN_THIS_STATE, OK, Endpoint, Repl
 from fenceline.machines.network.protocols import Networks
 from fenceline.machines.protocol import Machine, Power
 from fenceline.model.addressing import bmc_address
-from fenceline.model.event import Event
+from fenceline.model.event import DeviceReply, DeviceRequest, Event, HarnessFailure, Lamp, PoweredOff
 from fenceline.model.fencing import BMC_USER
 from fenceline.model.topology import Topology
 from fenceline.observe.log import EventLog
@@ -220,7 +220,7 @@ class BmcRack:
             device.socket.close()
         for worker in self._workers:
             if not worker.join(_CLOSE_TIMEOUT_S):
-                self._log.record("scenario", None, "broken", {"reason": f"a BMC's power action hangs: {worker.name}"})
+                self._log.add(HarnessFailure(reason=f"a BMC's power action hangs: {worker.name}"))
 
     def _apply_mode(self, device: _Device, mode: BmcMode) -> None:
         device.mode, device.pretends_on = mode, None
@@ -248,8 +248,8 @@ class BmcRack:
         return was_power_cut and self._machine_of(device.node).power() is Power.OFF
 
     def _track_off_reason(self, event: Event) -> None:
-        if event.kind == "power.off" and event.node is not None:
-            self._off_reasons[event.node] = str(event.data.get("why"))
+        if isinstance(event, PoweredOff) and event.node is not None:
+            self._off_reasons[event.node] = str(event.why)
 
     def _receive(self, device: _Device) -> None:
         if self._is_unreachable(device):
@@ -259,7 +259,7 @@ class BmcRack:
             device.endpoint.receive()
 
     def _handle_request(self, device: _Device, action: str, client: str, reply: Reply) -> None:
-        self._log.record("bmc", device.node, "bmc.request", {"action": action, "from": client})
+        self._log.add(DeviceRequest(node=device.node, action=action, sender=client))
         mode = device.mode
 
         def act() -> None:
@@ -336,7 +336,7 @@ class BmcRack:
                 reply(OK, is_on)
             elif action == "identify":
                 # Harmless, and shows which machine the BMC really controls.
-                self._log.record("machine", machine.name, "bmc.lamp", {"by": device.node})
+                self._log.add(Lamp(node=machine.name, by=device.node))
                 if not is_reported:
                     self._record_done(device, mode, action, None)
                 reply(OK, True)
@@ -406,16 +406,9 @@ class BmcRack:
     def _record_broken(self, machine: Machine, action: str, error: Exception) -> str:
         """Record a driver failure as ``broken``, the event for a failure of the harness itself. Return its message."""
         reason = str(error) or repr(error)
-        self._log.record(
-            "scenario",
-            None,
-            "broken",
-            {"reason": f"a fencing device could not switch {machine.name} ({action}): {reason}"},
-        )
+        self._log.add(HarnessFailure(reason=f"a fencing device could not switch {machine.name} ({action}): {reason}"))
         return reason
 
     def _record_done(self, device: _Device, mode: BmcMode, action: str, error: str | None) -> None:
-        data: dict[str, Any] = {"action": action, "ok": error is None, "error": error}
-        if mode != BmcMode.NORMAL:
-            data["mode"] = mode.kind
-        self._log.record("bmc", device.node, "bmc.done", data)
+        misbehaviour = None if mode == BmcMode.NORMAL else mode.kind
+        self._log.add(DeviceReply(node=device.node, action=action, ok=error is None, error=error, mode=misbehaviour))

@@ -13,6 +13,7 @@ from fenceline.fencing import snmp
 from fenceline.machines.network.protocols import Networks
 from fenceline.machines.protocol import Machine, Power
 from fenceline.model.addressing import pdu_address
+from fenceline.model.event import DeviceReply, DeviceRequest, HarnessFailure, OutletSwitched
 from fenceline.model.topology import Topology
 from fenceline.observe.log import EventLog
 from fenceline.observe.loop import ObserverLoop
@@ -104,12 +105,7 @@ class PduRack:
             sock.close()
         for worker in self._workers:
             if not worker.join(_CLOSE_TIMEOUT_S):
-                self._log.record(
-                    "scenario",
-                    None,
-                    "broken",
-                    {"reason": f"a power distribution unit's switching hangs: {worker.name}"},
-                )
+                self._log.add(HarnessFailure(reason=f"a power distribution unit's switching hangs: {worker.name}"))
 
     def _receive(self, unit: str, sock: socket.socket) -> None:
         try:
@@ -163,14 +159,12 @@ class PduRack:
             self._record_outlet(outlet)
             return
         action = "on" if on else "off"
-        self._log.record("bmc", node, "bmc.request", {"action": action, "from": client, "device": outlet[0]})
+        self._log.add(DeviceRequest(node=node, action=action, sender=client, device=outlet[0]))
         error = self._power(self._machine_of(node), on)
         if error is None:
             self._on[outlet] = on
             self._record_outlet(outlet)
-        self._log.record(
-            "bmc", node, "bmc.done", {"action": action, "ok": error is None, "error": error, "device": outlet[0]}
-        )
+        self._log.add(DeviceReply(node=node, action=action, ok=error is None, error=error, device=outlet[0]))
 
     def _power(self, machine: Machine, on: bool) -> str | None:
         """Power ``machine`` on or off. Return the error message, if any."""
@@ -181,19 +175,11 @@ class PduRack:
                 machine.start()
         except Exception as error:  # the cluster is not to blame for a driver failure
             reason = str(error) or repr(error)
-            self._log.record(
-                "scenario",
-                None,
-                "broken",
-                {"reason": f"a power distribution unit could not switch {machine.name}: {reason}"},
-            )
+            self._log.add(HarnessFailure(reason=f"a power distribution unit could not switch {machine.name}: {reason}"))
             return reason
         return None
 
     def _record_outlet(self, outlet: Outlet) -> None:
-        self._log.record(
-            "bmc",
-            self._node_by_outlet[outlet],
-            "outlet",
-            {"device": outlet[0], "outlet": outlet[1], "on": self._on[outlet]},
+        self._log.add(
+            OutletSwitched(node=self._node_by_outlet[outlet], device=outlet[0], outlet=outlet[1], on=self._on[outlet])
         )

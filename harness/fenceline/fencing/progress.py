@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from fenceline.model.event import Event
+from fenceline.model.event import DeviceReply, DeviceRequest, Event, PoweredOff
 
 #: If the fence device has had no request for this long after the power cut, no power-on request will follow.
 #: fence_ipmilan sends its next request within 2 s, even on a busy machine.
@@ -22,16 +22,16 @@ def is_being_fenced(events: Sequence[Event], node: str, now_ns: int) -> bool:
         if event.node != node:
             continue
         if event.kind.startswith("bmc."):
-            if event.kind == "bmc.done" and event.data.get("action") == "on" and power_cut is None:
+            if isinstance(event, DeviceReply) and event.action == "on" and power_cut is None:
                 return False
             last_bmc_event = last_bmc_event or event
         elif event.kind in ("power.on", "power.off") and power_cut is None:
-            if event.kind == "power.on" or event.data.get("why") != "fence":
+            if not isinstance(event, PoweredOff) or event.why != "fence":
                 return False
             power_cut = event
         if power_cut is not None and last_bmc_event is not None:
             return (
-                last_bmc_event.kind == "bmc.request"
+                isinstance(last_bmc_event, DeviceRequest)
                 or now_ns - max(last_bmc_event.t_ns, power_cut.t_ns) < _IDLE_TIMEOUT_NS
             )
     return False

@@ -8,12 +8,11 @@ from itertools import islice
 from typing import Any, TypedDict, Unpack
 
 from fenceline.judge.exemptions.registry import exempt_times
-from fenceline.judge.timeline.events import HostWait
 from fenceline.judge.timeline.history import History
 from fenceline.judge.timeline.host_load import NEGLIGIBLE_S, host_delay_s, starvation_remark
 from fenceline.judge.timeline.intervals import IntervalSet, Key, Span, to_ns
 from fenceline.judge.timeline.resources import describe_start
-from fenceline.model.event import Event
+from fenceline.model.event import Event, HostWait
 from fenceline.model.verdict import CheckResult, ExemptionUse, Problem, Verdict
 
 MAX_EVIDENCE = 12

@@ -15,18 +15,6 @@ from fenceline.judge.invariants.clean_stop import ignored_commands
 from fenceline.judge.invariants.healthy_cluster import healthy_cluster_fences_nobody
 from fenceline.judge.registry import INVARIANTS, all_invariants
 from fenceline.judge.timeline.causes import causes_of
-from fenceline.judge.timeline.events import (
-    EpisodeBegin,
-    Expectation,
-    FailedBootCommand,
-    FailedFirstStart,
-    HarnessFailure,
-    PowerOff,
-    Ready,
-    Request,
-    Stall,
-    Thinned,
-)
 from fenceline.judge.timeline.fault_records import fault_records, is_running_its_course
 from fenceline.judge.timeline.fencings import fencing_events
 from fenceline.judge.timeline.history import History, first
@@ -34,7 +22,19 @@ from fenceline.judge.timeline.host_load import starvation_remark
 from fenceline.judge.timeline.intervals import FOREVER, Interval, IntervalSet, Span, to_ns
 from fenceline.judge.timeline.requests import DIRECT, SLOW_NS, client_stalls, requests_of
 from fenceline.judge.timeline.resources import serves_clients, vip_key
-from fenceline.model.event import is_self_shutdown
+from fenceline.model.event import (
+    EpisodeBegin,
+    Expectation,
+    FailedBootCommand,
+    FailedFirstStart,
+    HarnessFailure,
+    PoweredOff,
+    Ready,
+    Request,
+    Stall,
+    Thinned,
+    is_self_shutdown,
+)
 from fenceline.model.topology import Service
 from fenceline.model.verdict import CheckResult, Verdict
 
@@ -59,9 +59,9 @@ def check_evidence(history: History) -> CheckResult:
     The clients probed without a long pause, and every member's agent reported.
     """
     tally, is_fencing_loop = Tally("evidence"), _is_in_fencing_loop(history)
-    for event, why in history.malformed_events():
+    for event in history.malformed:
         reason = f"the log is damaged: the data of {event.kind} at {history.at(event.t_ns)} does not fit its kind"
-        tally.add(Verdict.BROKEN, event.t_ns, f"{reason} ({why[:200]})")
+        tally.add(Verdict.BROKEN, event.t_ns, f"{reason} ({event.problem[:200]})")
     for failure in history.of(HarnessFailure):
         if not (is_fencing_loop and failure.awaited):  # a fencing loop explains that a wait for the cluster timed out
             tally.add(Verdict.BROKEN, failure.t_ns, f"{failure.reason} (at {history.at(failure.t_ns)})", failure)
@@ -204,7 +204,7 @@ def _unobserved_s(history: History, gap: Span, covers: Callable[[Thinned], bool]
 def _judge_guests(history: History, tally: Tally) -> None:
     for node in history.topology.nodes:
         for off in history.off(node):
-            if isinstance(off.start.event, PowerOff):
+            if isinstance(off.start.event, PoweredOff):
                 _judge_stop(history, tally, off.start.event, off)
     for node in history.topology.cluster_nodes:
         reports_ns = [report.t_ns for report in history.reports_of(node) if report.t_ns <= history.end_ns]
@@ -236,7 +236,7 @@ def _judge_silences(history: History, tally: Tally, node: str, reports_ns: list[
             tally.add(Verdict.UNKNOWN, silence.start_ns, f"{reason}: its resources at that time are unknown")
 
 
-def _judge_stop(history: History, tally: Tally, stop: PowerOff, off: Interval) -> None:
+def _judge_stop(history: History, tally: Tally, stop: PoweredOff, off: Interval) -> None:
     """Check that a machine is silent while it is off, and that it crashes only because of an active fault.
 
     A reboot or shutdown from inside the guest is not a crash, unless it happens before the cluster is ready.

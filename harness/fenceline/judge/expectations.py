@@ -10,8 +10,8 @@ from dataclasses import replace
 from fenceline.judge.check_results import Tally
 from fenceline.judge.evidence import check_evidence
 from fenceline.judge.registry import INVARIANTS
-from fenceline.judge.timeline.events import Expectation, Step
 from fenceline.judge.timeline.history import History, first
+from fenceline.model.event import Expectation, Step
 from fenceline.model.evidence import available_evidence
 from fenceline.model.verdict import CheckResult, Verdict
 

@@ -7,7 +7,6 @@ from typing import Any
 
 from fenceline.core.clock import SECOND
 from fenceline.judge.invariants.routed_clients import routed_incidents
-from fenceline.judge.timeline.events import FinalWait
 from fenceline.judge.timeline.fault_records import fault_records
 from fenceline.judge.timeline.fencings import fencing_events
 from fenceline.judge.timeline.history import History
@@ -15,6 +14,7 @@ from fenceline.judge.timeline.records import lost_records, recovery_point, write
 from fenceline.judge.timeline.redundancy import redundancy
 from fenceline.judge.timeline.registers import databases
 from fenceline.judge.timeline.requests import is_lost, requests_of
+from fenceline.model.event import Recovery, Settled
 
 
 def run_figures(history: History) -> dict[str, Any]:
@@ -39,8 +39,8 @@ def run_figures(history: History) -> dict[str, Any]:
         "requests": len(requests),
         "requests_failed": sum(not request.ok for request in requests),
         "requests_slow": sum(request.ok and is_lost(request) for request in requests),
-        "settled_s": _last_seconds([wait for wait in history.of(FinalWait, kind="settled") if wait.after != "healing"]),
-        "whole_again_s": _last_seconds(history.of(FinalWait, kind="whole")),
+        "settled_s": _last_seconds([wait for wait in history.of(Settled) if wait.after != "healing"]),
+        "whole_again_s": _last_seconds(history.of(Recovery)),
         "redundancy": redundancy(history),
         "routed_outages": [
             {
@@ -69,5 +69,7 @@ def run_figures(history: History) -> dict[str, Any]:
     }
 
 
-def _last_seconds(waits: Sequence[FinalWait]) -> float | None:
-    return waits[-1].seconds if waits and not (waits[-1].problems or waits[-1].skipped) else None
+def _last_seconds(waits: Sequence[Settled] | Sequence[Recovery]) -> float | None:
+    if not waits or (isinstance(waits[-1], Recovery) and (waits[-1].problems or waits[-1].skipped)):
+        return None
+    return waits[-1].seconds

@@ -11,7 +11,6 @@ from dataclasses import dataclass, replace
 from functools import reduce
 from itertools import product
 from operator import or_
-from typing import cast
 
 from fenceline.core.clock import SECOND
 from fenceline.judge.check_results import TimeLimit
@@ -20,19 +19,6 @@ from fenceline.judge.invariants.arp_announcements import pending_announcements
 from fenceline.judge.invariants.failback import missing_failbacks
 from fenceline.judge.invariants.lost_members import unfenced_losses
 from fenceline.judge.invariants.routed_clients import routed_downtime, routed_incidents, shared_times
-from fenceline.judge.timeline.events import (
-    AgentStart,
-    Expectation,
-    HostWait,
-    Paused,
-    PowerOff,
-    Request,
-    ResourceAction,
-    Status,
-    Unclean,
-    View,
-    typed,
-)
 from fenceline.judge.timeline.fault_records import FaultRecord, fault_records, faults_during, is_running_its_course
 from fenceline.judge.timeline.fencings import cut_replies, cut_requests, fencing_events, fencing_within_s
 from fenceline.judge.timeline.history import History, first
@@ -43,9 +29,21 @@ from fenceline.judge.timeline.intervals import FOREVER, Ended, Span, to_ns
 from fenceline.judge.timeline.node_states import OFF, ON
 from fenceline.judge.timeline.outages import ownership_outages
 from fenceline.judge.timeline.ownership import ownership_intervals
-from fenceline.judge.timeline.requests import DIRECT, ROUTED, WRITES, availability_requests, is_lost
+from fenceline.judge.timeline.requests import availability_requests, is_lost
 from fenceline.judge.timeline.resources import serves_clients, vip_key
-from fenceline.model.event import Event
+from fenceline.model.event import (
+    AgentStart,
+    Event,
+    Expectation,
+    HostWait,
+    Paused,
+    PoweredOff,
+    Request,
+    ResourceAction,
+    Status,
+    Unclean,
+    View,
+)
 from fenceline.model.fencing import SBD
 from fenceline.model.impact import Impact
 from fenceline.model.survivability import (
@@ -129,10 +127,9 @@ def pending_interruptions(history: History, now_ns: int, until_ns: int) -> list[
 
 def may_change_pending(event: Event, items: Collection[PendingItem]) -> bool:
     """Return whether ``event`` may have closed one of ``items`` or opened another."""
-    if event.kind not in (DIRECT, ROUTED, WRITES):
+    if not isinstance(event, Request):
         return event.kind.startswith(_RELEVANT_KINDS)
-    request = cast(Request, typed(event))
-    return request.ok and any(item.service == request.service for item in items)
+    return event.ok and any(item.service == event.service for item in items)
 
 
 def detection_s(topology: Topology) -> float:
@@ -215,7 +212,7 @@ def _requested_fencings(history: History) -> Iterator[PendingItem]:
     unfenceable = unfenceable_nodes(history.topology, impact_at(history, history.log_end_ns))
     for node, request in {request.node: request for request in cut_requests(history)}.items():
         since = Span(request.t_ns)
-        is_off = history.of(PowerOff, node, since) or history.power_at(node, history.log_end_ns) == OFF
+        is_off = history.of(PoweredOff, node, since) or history.power_at(node, history.log_end_ns) == OFF
         if not (is_off or cut_replies(history, node, since) or node in unfenceable):
             yield PendingItem(f"the fencing of {node}", request.t_ns + to_ns(history.topology.fencing.timeout))
 
@@ -327,7 +324,7 @@ def _unanswered_services(history: History) -> Iterator[PendingItem]:
 def _recent_stops(history: History) -> Iterator[PendingItem]:
     """Yield the machines that stopped so recently that a client may still be waiting for their reply."""
     recently = Span(history.log_end_ns - VISIBLE_AFTER_NS)
-    stops = (*history.of(PowerOff, during=recently), *history.of(Paused, during=recently))
+    stops = (*history.of(PoweredOff, during=recently), *history.of(Paused, during=recently))
     for stop, name in product(stops, _required_services(history)):
         if _owner(history, name, stop.t_ns) == stop.node and not _is_answered(history, name, stop.t_ns, {stop.node}):
             yield PendingItem(
@@ -403,7 +400,7 @@ def _next_steps_ns(history: History, incident: Incident) -> Iterator[int]:
     for cls, timeout_s in (
         (Unclean, fencing_within_s(topology)),
         (ResourceAction, stack.action_timeout_s + blocked_s),
-        (PowerOff, topology.boot_time + _BOOT_S),
+        (PoweredOff, topology.boot_time + _BOOT_S),
         (View, max(stack.election_s, fencing_within_s(topology))),
     ):
         # A retry is not progress, so only the first of equal events counts.

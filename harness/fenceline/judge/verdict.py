@@ -13,10 +13,9 @@ from fenceline.judge.evidence import check_evidence
 from fenceline.judge.expectations import apply_expectations
 from fenceline.judge.figures import run_figures
 from fenceline.judge.registry import INVARIANTS, Check, all_invariants
-from fenceline.judge.timeline.events import Step
 from fenceline.judge.timeline.history import History
 from fenceline.judge.timeline.incidents import all_incidents
-from fenceline.model.event import Event
+from fenceline.model.event import LOG_VERSION, Event, ScenarioBegin, Step, events_of
 from fenceline.model.load import load_run_topology
 from fenceline.model.run_folder import (
     MAX_EVENT_LOG_BYTES,
@@ -91,7 +90,12 @@ def _check_steps(history: History) -> CheckResult:
     tally = Tally("steps")
     for step in history.of(Step):
         if step.status == "failed":
-            tally.fail(step.t_ns, f'"{step.text}" failed at {history.at(step.t_ns)}: {step.error}', step, kind="failed")
+            tally.fail(
+                step.t_ns,
+                f'"{step.text}" failed at {history.at(step.t_ns)}: {step.error or "no error given"}',
+                step,
+                kind="failed",
+            )
         elif step.status == "undecided":
             tally.add(Verdict.UNKNOWN, step.t_ns, f'"{step.text}": {step.error}', step)
     passed = sum(step.status == "passed" for step in history.of(Step))
@@ -123,7 +127,7 @@ def load_run(folder: Path | str) -> tuple[list[Event], Topology]:
     Raises:
         AlteredRunError: If a file does not match its hash.
         OSError: If events.jsonl is missing, too large, or a link that leads out of the folder.
-        ValueError: If any other line is not an event, or a fault has no recorded impact.
+        ValueError: If any other line is not an event, or the log has another version.
         fenceline.model.load.TopologyError: If the topology is missing or invalid.
     """
     folder = Path(folder)
@@ -141,21 +145,13 @@ def load_run(folder: Path | str) -> tuple[list[Event], Topology]:
             if number == len(lines):
                 break
             raise ValueError(f"{folder / 'events.jsonl'}:{number}: {error}") from error
-    if _lacks_impact(events):
-        raise ValueError(
-            f"{folder / 'events.jsonl'}: this log does not record the impact of its faults, so it can't be "
-            "judged. It is from an older version of Fenceline: run the scenario again"
-        )
+    for begin in events_of(ScenarioBegin, events):
+        if begin.version != LOG_VERSION:
+            raise ValueError(
+                f"{folder / 'events.jsonl'}: the log has version {begin.version}, and this Fenceline reads version "
+                f"{LOG_VERSION}: use the Fenceline that wrote it, or run the scenario again"
+            )
     return events, topology
-
-
-def _lacks_impact(events: list[Event]) -> bool:
-    """Return whether a fault was injected whose ``fault.begin`` event lacks its impact (the key ``cost``)."""
-    injected = {str(event.data.get("id")) for event in events if event.kind == "fault.injected"}
-    return any(
-        event.kind == "fault.begin" and "cost" not in event.data and str(event.data.get("id")) in injected
-        for event in events
-    )
 
 
 def judge_folder(folder: Path | str) -> Judgement:

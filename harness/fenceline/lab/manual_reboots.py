@@ -11,7 +11,16 @@ import threading
 from typing import Any
 
 from fenceline.model.common_impacts import machine_lost
-from fenceline.model.event import Event, is_self_shutdown
+from fenceline.model.event import (
+    AgentStart,
+    Event,
+    FaultBegin,
+    FaultConfirmed,
+    FaultHealed,
+    FaultInjected,
+    PoweredOff,
+    is_self_shutdown,
+)
 from fenceline.observe.log import EventLog
 
 
@@ -31,30 +40,27 @@ class ManualRebootWatcher:
     def _on_event(self, event: Event) -> None:
         if is_self_shutdown(event):
             self._record_shutdown(event)
-        elif event.kind == "agent.start" and event.node is not None:
+        elif isinstance(event, AgentStart) and event.node is not None:
             with self._lock:
                 fault_id = self._down_nodes.pop(event.node, None)
             if fault_id is not None:
-                self._record(event.t_ns, "fault.healed", fault_id, evidence={"agent": "speaks again"})
+                self._log.add(FaultHealed(t_ns=event.t_ns, id=fault_id, evidence={"agent": "speaks again"}))
 
-    def _record_shutdown(self, event: Event) -> None:
-        assert event.node is not None  # a power event names its machine
+    def _record_shutdown(self, event: PoweredOff) -> None:
         with self._lock:
             # An injected fault may be the cause.
             if self._cluster.faults.active or event.node in self._down_nodes:
                 return
             fault_id = self._down_nodes[event.node] = f"by hand {next(self._numbers)}"
-        self._record(
-            event.t_ns - 1,  # the cause must precede the shutdown in the log
-            "fault.begin",
-            fault_id,
-            fault="by-hand",
-            targets=[event.node],
-            params={"node": event.node, "what": event.data["why"]},
-            cost=machine_lost(self._cluster.topology, event.node).as_dict(),  # the log's key for a fault's impact
+        self._log.add(
+            FaultBegin(
+                t_ns=event.t_ns - 1,  # the cause must precede the shutdown in the log
+                id=fault_id,
+                fault="by-hand",
+                targets=[event.node],
+                params={"node": event.node, "what": event.why},
+                impact=machine_lost(self._cluster.topology, event.node),
+            )
         )
-        self._record(event.t_ns, "fault.injected", fault_id)
-        self._record(event.t_ns, "fault.confirmed", fault_id, evidence={"power": "its guest ended by itself"})
-
-    def _record(self, at_ns: int, kind: str, fault_id: str, **data: Any) -> None:
-        self._log.record("fault", None, kind, {"id": fault_id} | data, t_ns=at_ns)
+        self._log.add(FaultInjected(t_ns=event.t_ns, id=fault_id))
+        self._log.add(FaultConfirmed(t_ns=event.t_ns, id=fault_id, evidence={"power": "its guest ended by itself"}))

@@ -12,6 +12,7 @@ from typing import Any
 
 from fenceline.core.errors import ClusterError
 from fenceline.model.common_impacts import changed_by_hand
+from fenceline.model.event import FaultBegin, FaultConfirmed, FaultHealed, FaultInjected
 from fenceline.observe.log import EventLog
 
 _NAME = re.compile(r"\S(.{0,78}\S)?")
@@ -44,17 +45,10 @@ class Notes:
                 raise ClusterError(f"{name!r} has begun already; end it first: fenceline note end {name!r}")
             self._count += 1
             fault_id = self._open[name] = f"note {self._count}"
-            self._record(
-                "fault.begin",
-                fault_id,
-                fault=name,
-                targets=[],
-                params={},
-                outsider=True,  # not injected by Fenceline
-                cost=changed_by_hand(self._cluster.topology).as_dict(),  # the fault's impact
-            )
-            self._record("fault.injected", fault_id)
-            self._record("fault.confirmed", fault_id, evidence={"note": "somebody said so"})
+            impact = changed_by_hand(self._cluster.topology)
+            self._log.add(FaultBegin(id=fault_id, fault=name, impact=impact, is_manual=True))
+            self._log.add(FaultInjected(id=fault_id))
+            self._log.add(FaultConfirmed(id=fault_id, evidence={"note": "somebody said so"}))
 
     def end(self, name: str) -> None:
         """End the period ``name``.
@@ -66,7 +60,4 @@ class Notes:
             fault_id = self._open.pop(name, None)
             if fault_id is None:
                 raise ClusterError(f"{name!r} has not begun; open notes: {', '.join(self._open) or 'none'}")
-            self._record("fault.healed", fault_id, evidence={"note": "somebody said so"})
-
-    def _record(self, kind: str, fault_id: str, **data: Any) -> None:
-        self._log.record("fault", None, kind, {"id": fault_id} | data)
+            self._log.add(FaultHealed(id=fault_id, evidence={"note": "somebody said so"}))

@@ -34,6 +34,7 @@ from fenceline.lab.server import Server
 from fenceline.lab.status import cluster_status, fault_status
 from fenceline.machines.drivers import make_clock
 from fenceline.machines.reaper import reap_journal
+from fenceline.model.event import Ready
 from fenceline.model.load import TopologyError, parse_topology
 from fenceline.model.topology import Topology
 from fenceline.model.verdict import Judgement, Verdict
@@ -149,12 +150,7 @@ class Supervisor:
                 self._remove()  # The signal may have come just after ``up`` finished.
             raise
         started_services = self.topology.services if self.topology.stack.start == "boot" else ()
-        self.log.record(
-            "scenario",
-            None,
-            "ready",
-            {"service": next(iter(started_services), None), "time_scale": self.log.clock.time_scale},
-        )
+        self.log.add(Ready(service=next(iter(started_services), None), time_scale=self.log.clock.time_scale))
         ManualRebootWatcher(self._cluster, self.log)
         self._notes = Notes(self._cluster, self.log)
 

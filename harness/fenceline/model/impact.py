@@ -16,21 +16,6 @@ from typing import Any
 Link = tuple[str, str, str]
 #: Stands for all nodes in ``Impact.slower_for``.
 ANY_NODE = "*"
-#: The fields of ``Impact`` that have another name in the event log, whose format must not change.
-_LOG_KEYS = {
-    "ineligible": "unfit",
-    "ineligible_for": "unfit_for",
-    "lost_sbd_disks": "pills",
-    "assumed_fenced": "said_off",
-    "losses_per_minute": "apart_a_minute",
-    "unstable_membership": "restless",
-    "dead_links": "unheard",
-    "lossy_links": "unsteady",
-    "unable_to_fence": "disarmed",
-    "dead_devices": "devices_out",
-    "unreachable_remotes": "unreached",
-}
-_FIELD_NAMES = {key: name for name, key in _LOG_KEYS.items()}
 
 
 @dataclass(frozen=True, slots=True)
@@ -225,7 +210,7 @@ class Impact:
         for field in fields(self):
             value = getattr(self, field.name)
             if value:
-                data[_LOG_KEYS.get(field.name, field.name)] = (
+                data[field.name] = (
                     [list(item) if isinstance(item, tuple) else item for item in sorted(value)]
                     if isinstance(value, frozenset)
                     else value
@@ -239,7 +224,6 @@ class Impact:
         Raises:
             ValueError: If ``data`` has an unknown key.
         """
-        data = {_FIELD_NAMES.get(key, key): value for key, value in data.items()}
         unknown = sorted(set(data) - {field.name for field in fields(Impact)})
         if unknown:
             raise ValueError(f"an impact has no field {', '.join(unknown)}")

@@ -13,7 +13,7 @@ from collections.abc import Iterable
 from pathlib import Path
 
 from fenceline.model.documents import regular_file
-from fenceline.model.event import Event
+from fenceline.model.event import Event, LoggedLine, events_of
 from fenceline.model.log_format import LEVELS
 from fenceline.model.run_folder import MAX_EVENT_LOG_BYTES, run_file
 
@@ -28,7 +28,7 @@ LIVE = "live"
 MAX_LINES, _MAX_LINE_BYTES = 500_000, 16 * 1024
 
 
-def load_node_logs(folder: Path, events: Iterable[Event] = ()) -> list[Event]:
+def load_node_logs(folder: Path, events: Iterable[Event] = ()) -> list[LoggedLine]:
     """Return the log lines of the run in ``folder`` in time order, with the ``log`` events among ``events``.
 
     A run without saved logs has only the latter. At most ``MAX_LINES`` are read.
@@ -49,14 +49,12 @@ def load_node_logs(folder: Path, events: Iterable[Event] = ()) -> list[Event]:
         except (ValueError, EOFError, zlib.error, gzip.BadGzipFile) as error:
             raise ValueError(f"{path} is damaged: {error}") from error
         if line and saved:
-            note = {"level": "warning", "line": "the rest of the log is incomplete or too long, and was not read"}
-            saved.append(Event(saved[-1].t_ns, "fenceline", None, "log", note))
-    lines = (_normalised(event) for event in (*saved, *events) if event.kind == "log")
-    return sorted(lines, key=lambda line: line.t_ns)
+            note = "the rest of the log is incomplete or too long, and was not read"
+            saved.append(LoggedLine(t_ns=saved[-1].t_ns, source="fenceline", level="warning", line=note))
+    return sorted(map(_normalised, events_of(LoggedLine, (*saved, *events))), key=lambda line: line.t_ns)
 
 
-def _normalised(line: Event) -> Event:
-    source = Path(str(line.data["file"])).stem if "file" in line.data else line.source
-    level = line.data.get("level")
-    data = {"level": level if level in LEVELS else "info", "line": str(line.data.get("line"))}
-    return Event(line.t_ns, source, line.node, "log", data)
+def _normalised(line: LoggedLine) -> LoggedLine:
+    source = line.source if line.file is None else Path(line.file).stem
+    level = line.level if line.level in LEVELS else "info"
+    return LoggedLine(t_ns=line.t_ns, source=source, node=line.node, level=level, line=line.line)

@@ -20,8 +20,7 @@ from fenceline.core.paths import UnsafePathError, UnusablePathError, confined, r
 from fenceline.model.documents import MAX_DOCUMENT_BYTES, errors_text, parse_json, regular_file
 
 MAX_EVENT_LOG_BYTES = 2 * 2**30
-#: The data of the event ``scenario.end``. It shows that run.json had hashes, which the runs of version 0.2 lack.
-HASHED = {"hashed": True}
+#: In the event ``scenario.end``, this shows that run.json had hashes.
 _HASHED_TEXT = re.compile(rb'"hashed":\s*true')
 _HASHED_FILES = ("events.jsonl", "topology.yaml")
 #: Holds the name with which the folder of a run or a campaign was created.

@@ -15,7 +15,7 @@ from typing import Any, Protocol
 from fenceline.core.errors import Timeout
 from fenceline.core.wait import Deadline
 from fenceline.machines.network.protocols import Sockets
-from fenceline.model.event import Event, is_event
+from fenceline.model.event import Append, Event, ReadBack, RecordsUnread, events_of, is_event
 from fenceline.model.topology import Topology
 from fenceline.observe.appends import AppendRecorder
 from fenceline.observe.database_client import Database, DatabaseWriter
@@ -24,7 +24,7 @@ from fenceline.observe.declared_records import DeclaredWriter, Nodes, vip_owner
 from fenceline.observe.http_writer import HttpWriter
 from fenceline.observe.log import EventLog
 from fenceline.observe.loop import ObserverLoop
-from fenceline.observe.targets import Target, all_targets, target_fields
+from fenceline.observe.targets import Target, all_targets
 
 
 class Writer(Protocol):
@@ -118,15 +118,15 @@ class AppendClient:
                 self._wait_acknowledged(target, deadline)
 
     def _wait_acknowledged(self, target: Target, deadline: Deadline) -> None:
-        is_result = is_event("append", service=target.service, to=target.node)
+        is_result = is_event(Append, service=target.service, recipient=target.node)
         last_error = "no write was completed"
 
         def is_acknowledged(event: Event) -> bool:
             nonlocal last_error
             if not is_result(event):
                 return False
-            last_error = event.data["error"]
-            return bool(event.data["ok"])
+            last_error = event.error or ""
+            return event.ok
 
         what = f'"{target.service}" to acknowledge a write' + (f" on {target.node}" if target.node else "")
         try:
@@ -146,8 +146,7 @@ class AppendClient:
 
     def read_inherited(self, within: float = 10.0) -> None:
         """Record ``ledger.inherited`` for each service that was written to before this log began."""
-        appends = (event.data for event in self._log.events() if event.kind == "append")
-        fresh = {append["service"] for append in appends if append["id"] == 1}
+        fresh = {append.service for append in events_of(Append, self._log.events()) if append.id == 1}
         for service, writers in self._writers.items():
             if service not in fresh:
                 target, writer = next(iter(writers.items()))
@@ -158,17 +157,17 @@ class AppendClient:
         try:
             node, records = writer.read(within)
         except (OSError, ValueError) as error:
-            self._log.record(
-                "client",
-                None,
-                "ledger.unread",
-                {"service": target.service, "error": str(error)} | target_fields(target),
-            )
+            self._log.add(RecordsUnread(service=target.service, error=str(error), recipient=target.node))
             return False
-        self._log.record(
-            "client",
-            node if node in self._nodes else None,
-            kind,
-            {"service": target.service, "sent_ns": sent_ns, "from": node, "records": records} | target_fields(target),
+        self._log.add(
+            ReadBack(
+                kind=kind,
+                node=node if node in self._nodes else None,
+                service=target.service,
+                sent_ns=sent_ns,
+                sender=node,
+                recipient=target.node,
+                records=records,
+            )
         )
         return True

@@ -4,8 +4,9 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Set
 
+from fenceline.model.event import Append
 from fenceline.observe.log import EventLog
-from fenceline.observe.targets import Target, target_fields
+from fenceline.observe.targets import Target
 
 APPEND_INTERVAL_S = 0.050  # the shortest time between a reply and the next append
 APPEND_TIMEOUT_S = 2.0  # the time that a reply may take
@@ -41,17 +42,15 @@ class AppendRecorder:
         known_node = node if node in self._nodes else None
         if ok and known_node is None:
             known_node = self._owner() or self._owner_when_sent
-        self._log.record(
-            "client",
-            known_node,
-            "append",
-            {
-                "service": self._target.service,
-                "id": number,
-                "ok": ok,
-                "sent_ns": sent_ns,
-                "from": known_node,
-                "error": error,
-            }
-            | target_fields(self._target),
+        self._log.add(
+            Append(
+                node=known_node,
+                service=self._target.service,
+                id=number,
+                ok=ok,
+                sent_ns=sent_ns,
+                sender=known_node,
+                error=error,
+                recipient=self._target.node,
+            )
         )

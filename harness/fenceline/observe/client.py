@@ -20,14 +20,14 @@ from fenceline.core.errors import HostError, Timeout
 from fenceline.core.wait import Deadline
 from fenceline.machines.network.frame_layout import address_family
 from fenceline.machines.network.protocols import HostNetworks, Sockets
-from fenceline.model.event import Event, is_event
+from fenceline.model.event import DeviceRequest, Event, Reply, Request, RoutedReply, is_event
 from fenceline.model.topology import Topology
 from fenceline.observe.command import CommandDialogue
 from fenceline.observe.dialogue import Answer, Dialogue
 from fenceline.observe.log import EventLog
 from fenceline.observe.loop import READ, WRITE, ObserverLoop
 from fenceline.observe.probers import PROBERS
-from fenceline.observe.targets import Target, all_targets, target_fields
+from fenceline.observe.targets import Target, all_targets
 from fenceline.observe.timed import TimedObserver
 
 #: Seconds between probes while connections are not accepted. Such probes cost the guests nothing, and show the recovery
@@ -162,22 +162,24 @@ class ClientObserver(TimedObserver):
             fenceline.core.errors.Timeout: If none came within ``within`` seconds. The message has the last error.
         """
         since = self._log.clock.now_ns() if since_ns is None else since_ns
-        last_reply: list[Event] = []
+        last_reply: list[Request] = []
+
+        is_reply = is_event(self._event_type, service=service)
 
         def is_good_reply(event: Event) -> bool:
-            if event.kind != self.kind or event.data["service"] != service or event.data["sent_ns"] < since:
+            if not is_reply(event) or event.sent_ns < since:
                 return False
-            if node is not None and event.data.get("to") != node:
+            if node is not None and event.recipient != node:
                 return False
             last_reply[:] = [event]
-            return bool(event.data["ok"])
+            return event.ok
 
         targets = [target for target in self._targets[service] if node in (None, target.node)]
         endpoints = " or ".join(f"{target.address}:{target.port}" for target in targets)
         try:
             return self._log.wait_for(is_good_reply, within, f'"{service}" to answer at {endpoints}', since)[1]
         except Timeout as timeout:
-            last_error = last_reply[0].data["error"] if last_reply else "no probe was sent"
+            last_error = last_reply[0].error if last_reply else "no probe was sent"
             raise Timeout(f"{timeout.message}; last: {last_error}", timeout.waited) from None
 
     def prepare_for_change(self) -> None:
@@ -228,6 +230,10 @@ class ClientObserver(TimedObserver):
 
         self._wait_for_results(open_probes, 2 * PROBE_TIMEOUT_S)
 
+    @property
+    def _event_type(self) -> type[Request]:
+        return Reply if self.kind == Reply.kind else RoutedReply
+
     def _wait_for_results(self, select: Callable[[], list[_Probe]], within: float) -> None:
         """Wait at most ``within`` seconds for the events of the probes that ``select`` returns in the loop's thread."""
         deadline = Deadline(self._log.clock, within)
@@ -236,14 +242,14 @@ class ClientObserver(TimedObserver):
         with contextlib.suppress(Timeout):
             for probe in probes:
                 is_result = is_event(
-                    self.kind, service=probe.target.service, to=probe.target.node, sent_ns=probe.sent_ns
+                    self._event_type, service=probe.target.service, recipient=probe.target.node, sent_ns=probe.sent_ns
                 )
                 self._log.wait_for(is_result, deadline.remaining_s, "the result of a probe", deadline.start_ns)
 
     def _on_event(self, event: Event) -> None:
         if event.kind in _SUDDEN_KINDS:
             self._loop.call_soon(lambda: self._probe_at_once(self._open_probes))
-        if event.kind == "bmc.request":
+        if isinstance(event, DeviceRequest):
             self._fencing_until_ns = event.t_ns + _FENCING_FOLLOWS_NS
             self._wake_up()
         super()._on_event(event)
@@ -380,21 +386,21 @@ class ClientObserver(TimedObserver):
             self._note_activity(self._log.clock.now_ns())
         known_node = answer.node if answer.node in self._nodes else None
         late_ns = min(self._loop.late_ns(), self._log.clock.now_ns() - probe.sent_ns)
-        self._log.record(
-            "client",
-            known_node,
-            self.kind,
-            {
-                "service": probe.target.service,
-                "ok": answer.ok,
-                "sent_ns": probe.sent_ns,
-                "from": known_node,
-                "status": answer.status,
-                "error": answer.error,
-            }
-            | ({} if isinstance(probe.dialogue, CommandDialogue) else {"connect_ns": probe.connect_ns})
-            | target_fields(probe.target),
-            late_ns=late_ns,
+        self._log.add(
+            Request(
+                kind=self.kind,
+                t_ns=self._log.clock.now_ns(),
+                late_ns=late_ns,
+                node=known_node,
+                service=probe.target.service,
+                ok=answer.ok,
+                sent_ns=probe.sent_ns,
+                sender=known_node,
+                recipient=probe.target.node,
+                status=answer.status,
+                error=answer.error,
+                connect_ns=0 if isinstance(probe.dialogue, CommandDialogue) else probe.connect_ns,
+            )
         )
 
 

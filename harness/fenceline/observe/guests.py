@@ -11,7 +11,7 @@ from typing import Any
 
 from fenceline.machines.protocol import AgentStream
 from fenceline.model.documents import parse_json
-from fenceline.model.event import CLOCK_ERROR, Event
+from fenceline.model.event import CLOCK_ERROR, Event, LoggedLine
 from fenceline.observe.log import EventLog
 from fenceline.observe.loop import ObserverLoop
 
@@ -178,7 +178,7 @@ class GuestObserver:
         except (ValueError, TypeError, OverflowError) as error:
             self.garbage += 1
             if self.garbage == 1:  # log only the first; ``garbage`` counts the rest
-                self._log.record("guest", self.name, "log", {"file": "agent", "line": f"[fenceline: {error}]"})
+                self._log.add(LoggedLine(node=self.name, file="agent", line=f"[fenceline: {error}]"))
             return
         self._update_state(kind, data)
         late = late_ns(kind, data) + (silence_ns if silence_ns > _SILENCE_NS else 0) + (clock_error_ns or 0)

@@ -12,6 +12,7 @@ from collections.abc import Callable, Iterable
 from pathlib import Path
 
 from fenceline.core.clock import Flag, Task
+from fenceline.model.event import HostWait
 from fenceline.observe.log import EventLog
 
 #: Seconds between two samples.
@@ -56,14 +57,11 @@ class HostObserver:
             now, after = clock.now(), waited_ns(self._tasks())
             seconds = {name: host_s / clock.time_scale for name, host_s in waited_s(before, after).items()}
             if any(value >= MIN_WAIT_S for value in seconds.values()):
-                self._log.record(
-                    "host",
-                    None,
-                    "host.waited",
-                    {
-                        "over": round(now - sampled_at, 3),
-                        "seconds": {name: round(value, 3) for name, value in seconds.items()},
-                    },
+                self._log.add(
+                    HostWait(
+                        period_s=round(now - sampled_at, 3),
+                        waits_s={name: round(value, 3) for name, value in seconds.items()},
+                    )
                 )
             before, sampled_at = after, now
 

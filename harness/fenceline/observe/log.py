@@ -8,13 +8,14 @@ from __future__ import annotations
 
 import threading
 from collections.abc import Callable, Iterable
+from dataclasses import replace
 from pathlib import Path
 from typing import Any, Protocol
 
 from fenceline.core.clock import HOST_CLOCK, Clock
 from fenceline.core.errors import Timeout
 from fenceline.core.wait import Deadline
-from fenceline.model.event import Event
+from fenceline.model.event import NOW, E, Event, HarnessFailure, LoggedLine
 from fenceline.observe.log_file import LogFile
 
 Predicate = Callable[[Event], bool]
@@ -31,7 +32,7 @@ class NodeLogSink(Protocol):
     def add_lines(self, node: str, report: dict[str, Any], arrived_ns: int) -> None: ...
     def add_file_part(self, node: str, report: dict[str, Any]) -> None: ...
     def add_dump(self, node: str, text: str) -> None: ...
-    def drop_notes(self) -> list[Event]: ...
+    def drop_notes(self) -> list[LoggedLine]: ...
     def forget_begun(self, node: str) -> None: ...
     def move_to(self, folder: Path) -> None: ...
     def close(self) -> None: ...
@@ -74,8 +75,14 @@ class EventLog:
         t_ns: int | None = None,
         late_ns: int = 0,
     ) -> Event:
-        """Add and return an event with the timestamp ``t_ns``, which defaults to now."""
+        """Like ``add``, for an event whose kind and data a guest or a driver has reported."""
         event = Event(self.clock.now_ns() if t_ns is None else t_ns, source, node, kind, data or {}, late_ns)
+        self.emit(event)
+        return event
+
+    def add(self, event: E) -> E:
+        """Add ``event`` and return it. Unless it has a timestamp, it gets the current time."""
+        event = replace(event, t_ns=self.clock.now_ns()) if event.t_ns == NOW else event
         self.emit(event)
         return event
 
@@ -188,7 +195,7 @@ class EventLog:
 
     def _record_broken(self, reason: str) -> None:
         with self._changed:
-            self._append(Event(self.clock.now_ns(), "scenario", None, "broken", {"reason": reason}))
+            self._append(HarnessFailure(t_ns=self.clock.now_ns(), reason=reason))
             self._changed.notify_all()
 
     def _open(self, path: Path | None) -> None:
@@ -215,4 +222,4 @@ class EventLog:
         self._file, self._written_count = None, file.written
         if file.broken is not None:
             self._events.insert(file.broken_at, file.broken)
-            self.write_failure, self.write_error = file.broken.data["reason"], file.error
+            self.write_failure, self.write_error = file.broken.reason, file.error

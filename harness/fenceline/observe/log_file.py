@@ -10,7 +10,7 @@ from pathlib import Path
 
 from fenceline.core.clock import HOST_CLOCK, Clock
 from fenceline.core.errors import HostError
-from fenceline.model.event import Event
+from fenceline.model.event import Event, HarnessFailure
 
 _RESERVE_BYTES = 16 * 1024  # reserved for the last line of a log whose disk is full
 #: Seconds for which lines are collected, so that they can be written together.
@@ -37,7 +37,7 @@ class LogFile:
     """
 
     def __init__(self, path: Path, failed: Callable[[LogFile], None], clock: Clock = HOST_CLOCK) -> None:
-        self.broken: Event | None = None
+        self.broken: HarnessFailure | None = None
         self.error: OSError | None = None
         self.written = self.broken_at = 0
         self._path, self._failed, self._clock = path, failed, clock
@@ -115,12 +115,8 @@ class LogFile:
         return error
 
     def _give_up(self, reason: str) -> None:
-        self.broken = Event(
-            self._clock.now_ns(),
-            "scenario",
-            None,
-            "broken",
-            {"reason": f"{self._path}: can't write the event log: {reason}"},
+        self.broken = HarnessFailure(
+            t_ns=self._clock.now_ns(), reason=f"{self._path}: can't write the event log: {reason}"
         )
         self.broken_at = self.written
         with contextlib.suppress(OSError):

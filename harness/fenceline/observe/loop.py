@@ -21,6 +21,7 @@ from greenlet import getcurrent, greenlet
 from fenceline.core.clock import Flag
 from fenceline.core.errors import HostError
 from fenceline.machines.network.protocols import Networks
+from fenceline.model.event import HarnessFailure, Stall
 from fenceline.observe.log import EventLog
 
 READ = selectors.EVENT_READ
@@ -118,9 +119,7 @@ class ObserverLoop:
         if thread is not None and getcurrent() is not self._runner:
             thread.join(5)
             if thread.is_alive():
-                self._log.record(
-                    "scenario", None, "broken", {"reason": f"the {self._source} observers' thread hangs in a callback"}
-                )
+                self._log.add(HarnessFailure(reason=f"the {self._source} observers' thread hangs in a callback"))
                 return
         self._thread = None
         for close in self.at_stop:
@@ -213,9 +212,7 @@ class ObserverLoop:
                 with self._lock:
                     heapq.heappush(self._timers, (timer.due, next(self._count), timer))
         if max_delay_s > STALL_S:
-            self._log.record(
-                self._source, None, "observer.stall", {"seconds": round(max_delay_s, 3)}, late_ns=int(max_delay_s * 1e9)
-            )
+            self._log.add(Stall(source=self._source, seconds=round(max_delay_s, 3), late_ns=int(max_delay_s * 1e9)))
 
     def _call(self, callback: Callable[[], None]) -> None:
         try:
@@ -231,4 +228,4 @@ class ObserverLoop:
         reason = f"an observer of {self._source} failed: {error!r}{location}"
         if reason not in self._reported_errors:  # a callback that fails every 20 ms would flood the log
             self._reported_errors.add(reason)
-            self._log.record("scenario", None, "broken", {"reason": reason})
+            self._log.add(HarnessFailure(reason=reason))

@@ -14,7 +14,7 @@ from typing import Any
 
 from fenceline.core.clock import SECOND
 from fenceline.core.paths import create_file, replace_file
-from fenceline.model.event import DECISION_SOURCE, Event
+from fenceline.model.event import DECISION_SOURCE, Event, LoggedLine
 from fenceline.model.log_format import SYSTEM_LOGS, LogFormat
 from fenceline.model.node_logs import CLUSTER_FOLDER, FILE, OPEN_FILE
 from fenceline.observe.log import EventLog
@@ -110,12 +110,14 @@ class NodeLogs:
                     return
                 if not self._streams.setdefault((node, file, category), _Stream(arrived_ns)).admit(arrived_ns):
                     continue
-                tag = {} if line.tag in ("", line.level) else {"tag": line.tag}
-                self.lines.record(line.source, node, "log", {"level": line.level, "line": line.message} | tag, t_ns)
+                tag = None if line.tag in ("", line.level) else line.tag
+                self.lines.add(
+                    LoggedLine(source=line.source, node=node, level=line.level, line=line.message, tag=tag, t_ns=t_ns)
+                )
             if category == "decision":
                 self._record_decisions(node, line.source, line.message, t_ns)
 
-    def drop_notes(self) -> list[Event]:
+    def drop_notes(self) -> list[LoggedLine]:
         """Return a line for each stream that has exceeded its limit, at the time of its latest dropped line."""
         notes = []
         with self._lock:
@@ -123,8 +125,10 @@ class NodeLogs:
                 if stream.dropped:
                     seconds = (stream.last_drop_ns - stream.first_drop_ns) / SECOND
                     text = f"[fenceline: {stream.dropped} lines dropped] too many {category} lines in {file}"
-                    data = {"level": "warning", "line": f"{text} during the last {seconds:.1f} s"}
-                    notes.append(Event(stream.last_drop_ns, "fenceline", node, "log", data))
+                    text = f"{text} during the last {seconds:.1f} s"
+                    notes.append(
+                        LoggedLine(t_ns=stream.last_drop_ns, source="fenceline", node=node, level="warning", line=text)
+                    )
         return notes
 
     def _record_decisions(self, node: str, source: str, message: str, t_ns: int) -> None:

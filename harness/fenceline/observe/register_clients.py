@@ -16,6 +16,7 @@ from typing import Any
 from fenceline.core.clock import SECOND, paced
 from fenceline.machines.network.protocols import Sockets
 from fenceline.model.addressing import address
+from fenceline.model.event import RegisterInvocation, RegisterResult
 from fenceline.model.topology import Topology
 from fenceline.observe.database_client import ClientThread, Database
 from fenceline.observe.database_sessions import Rejected
@@ -52,7 +53,7 @@ class RegisterClients:
                 endpoint = (str(address(topology, node, network)), vip.port) if node else vip.endpoint
                 database = Database(service.protocol, endpoint, self._network, clock)
                 randomness = random.Random(clock.random_bytes(8, f"client {client} of {name}"))
-                identity = {"service": name, "client": client, "to": node}
+                identity = {"service": name, "client": client, "recipient": node}
                 act = partial(self._operate, identity, itertools.cycle(("write", "read")), randomness)
                 self._threads.append(ClientThread(database, act, partial(self._pause_s, randomness)))
 
@@ -91,7 +92,7 @@ class RegisterClients:
         log, segment, action = self._log, self._log.segment, next(actions)
         key = self._first_key(segment) + randomness.randrange(KEYS)
         value = next(self._values) if action == "write" else None
-        request = identity | {"action": action, "key": key, "sent_ns": log.clock.now_ns()}
+        request: dict[str, Any] = identity | {"action": action, "key": key, "sent_ns": log.clock.now_ns()}
         node, result, error = None, "ok", None
         try:
             session = thread.session()
@@ -100,7 +101,7 @@ class RegisterClients:
                 value = session.read(key)
             elif segment == log.segment:
                 # If the log ends before the result, a read may still show this value.
-                log.record("client", None, "register.invoke", request | {"value": value})
+                log.add(RegisterInvocation(**request, value=value))
                 session.write(key, value)
         except Exception as caught:  # any error becomes the result of this operation
             may_have_run = action == "write" and node is not None and not isinstance(caught, Rejected)
@@ -108,9 +109,9 @@ class RegisterClients:
             thread.recover_from(caught)
         if thread.stopping.is_set() or segment != log.segment:
             return
-        self._track_replication(identity["service"], identity["to"], action, value if result == "ok" else None)
+        self._track_replication(identity["service"], identity["recipient"], action, value if result == "ok" else None)
         node = node if node in self._topology.nodes else None
-        log.record("client", node, "register.result", request | {"value": value, "result": result, "error": error})
+        log.add(RegisterResult(node=node, **request, value=value, result=result, error=error))
 
     def _track_replication(self, service: str, node: str | None, action: str, value: int | None) -> None:
         if action == "read":

@@ -48,8 +48,3 @@ def all_targets(topology: Topology) -> dict[str, list[Target]]:
     """Return the targets of every service that can be probed."""
     by_service = {name: targets_of(topology, name, service) for name, service in topology.services.items()}
     return {name: targets for name, targets in by_service.items() if targets}
-
-
-def target_fields(target: Target) -> dict[str, str]:
-    """Return the event data that identifies ``target`` within its service: ``to``, if it has a ``node``."""
-    return {} if target.node is None else {"to": target.node}

@@ -13,12 +13,26 @@ and the numbered records that a test client wrote through a service and saw ackn
 from __future__ import annotations
 
 from collections import deque
-from collections.abc import Callable, Hashable, Iterable
+from collections.abc import Hashable, Iterable
 from pathlib import Path
 from typing import Any
 
 from fenceline.core.clock import HOST_CLOCK, SECOND, Clock
-from fenceline.model.event import DECISION_SOURCE, Event
+from fenceline.model.event import (
+    DECISION_SOURCE,
+    Append,
+    ArpSeen,
+    DeviceEvent,
+    DiskWrite,
+    Event,
+    HostWait,
+    LockTest,
+    Reply,
+    Request,
+    RoutedReply,
+    Thinned,
+    Tick,
+)
 from fenceline.observe.log import EventLog, Predicate
 
 #: Everything is kept for this long before and after a change. The judge looks at the 3 s before an outage
@@ -34,35 +48,32 @@ SILENT_NS = 4 * SECOND
 _GAP_NS = SECOND * 9 // 10
 
 
-def _took_long(event: Event) -> bool:
-    return event.t_ns - event.data.get("sent_ns", event.t_ns) > _GAP_NS
+def _repetition(event: Event) -> tuple[Hashable, Hashable] | None:
+    """Return the subject of an event of a repetitive kind, and the value whose change makes it significant."""
+    match event:
+        case Request():
+            took_long = event.t_ns - event.sent_ns > _GAP_NS
+            return (event.service, event.recipient), (event.ok, event.node, event.status, took_long)
+        case Tick():
+            return event.node, None
+        case ArpSeen():
+            return event.ip, (event.node, event.mac, event.how)
+        case DiskWrite():
+            return event.lun, event.node
+        case LockTest():
+            return event.service, event.state
+        case HostWait():
+            return None, None
+    return None
 
 
-_REPLY_KEYS = (
-    lambda event: (event.data.get("service"), event.data.get("to")),
-    lambda event: (event.data.get("ok"), event.node, event.data.get("status"), _took_long(event)),
-)
-#: For each repetitive kind, two functions of an event: its subject, and the value whose change makes it significant.
-_REPEATED: dict[str, tuple[Callable[[Event], Hashable], Callable[[Event], Hashable]]] = {
-    "reply": _REPLY_KEYS,
-    "reply.routed": _REPLY_KEYS,  # a reply to the client behind a router
-    "tick": (lambda event: event.node, lambda event: None),  # a guest agent's sign of life
-    "arp": (
-        lambda event: event.data.get("ip"),
-        lambda event: (event.node, event.data.get("mac"), event.data.get("how")),
-    ),
-    "write": (lambda event: (event.data.get("lun"), event.data.get("export")), lambda event: event.node),
-    "append": _REPLY_KEYS,
-    "nfs.lock": (lambda event: event.data.get("service"), lambda event: event.data.get("state")),
-    "host.waited": (lambda event: None, lambda event: None),  # how long the machines waited for a host CPU
-}
 _INFORMATIONAL_KINDS = ("log", "state", "register.invoke", "register.result")
 _STEADY_KINDS = ("reply", "reply.routed", "tick")  # these never pause in a healthy cluster
 
 
 def _is_informational(event: Event) -> bool:
     """Return whether ``event`` is always kept but is no change: a log line, a status query or a register's use."""
-    is_status_query = event.kind.startswith("bmc.") and event.data.get("action") == "status"
+    is_status_query = isinstance(event, DeviceEvent) and event.action == "status"
     return event.kind in _INFORMATIONAL_KINDS or event.source == DECISION_SOURCE or is_status_query
 
 
@@ -109,14 +120,16 @@ class ThinLog(EventLog):
     def _events_to_store(self, event: Event) -> Iterable[Event]:
         if _is_informational(event):
             return [event]
-        subject, silent = self._subject(event), self._silent_subjects(event.t_ns)
-        if subject is None or self._is_change(event, subject) or silent:
+        repetition, silent = _repetition(event), self._silent_subjects(event.t_ns)
+        subject = event.kind, repetition and repetition[0]
+        if repetition is None or self._is_change(event, subject, repetition[1]) or silent:
             self._keep_all_until_ns = max(self._keep_all_until_ns, event.t_ns + KEEP_AROUND_NS)
             for silent_subject in silent:  # handle a silence once; the next event of that subject is a change
                 self._last.pop(silent_subject)
             return [*self._release(event.t_ns - KEEP_AROUND_NS), event]
         interval = event.t_ns // SAMPLE_INTERVAL_NS
-        is_sample_due = self._sampled.get(subject) != interval and event.data.get("ok", True)
+        has_failed = isinstance(event, Request) and not event.ok
+        is_sample_due = self._sampled.get(subject) != interval and not has_failed
         if self._waiting or event.t_ns <= self._keep_all_until_ns or is_sample_due:
             self._sampled[subject] = interval
             return [event]
@@ -139,10 +152,10 @@ class ThinLog(EventLog):
         is a change, which ends the quiet period.
         """
         self.dropped += 1
-        if event.kind == "append" and event.data["ok"]:
+        if isinstance(event, Append) and event.ok:
             assert self._quiet is not None  # events are dropped only in a quiet period
-            first, last = self._quiet["records"].get(event.data["service"], (event.data["id"],) * 2)
-            self._quiet["records"][event.data["service"]] = [min(first, event.data["id"]), max(last, event.data["id"])]
+            first, last = self._quiet["records"].get(event.service, (event.id,) * 2)
+            self._quiet["records"][event.service] = [min(first, event.id), max(last, event.id)]
 
     def _release(self, since_ns: int) -> list[Event]:
         """Return the held events from ``since_ns`` on, after the period's ``quiet`` event. Drop the older ones."""
@@ -152,7 +165,7 @@ class ThinLog(EventLog):
                 self._drop(event)
         if self._quiet is not None:
             until = released[0] if released else self._held[-1]
-            released.insert(0, Event(until.t_ns, "scenario", None, "quiet", self._quiet))
+            released.insert(0, Thinned(t_ns=until.t_ns, **self._quiet))
             self._quiet = None
         self._held.clear()
         return released
@@ -168,16 +181,10 @@ class ThinLog(EventLog):
             if subject[0] in _STEADY_KINDS and now_ns - at_ns > SILENT_NS
         ]
 
-    @staticmethod
-    def _subject(event: Event) -> _Subject | None:
-        repeated = _REPEATED.get(event.kind)
-        return None if repeated is None else (event.kind, repeated[0](event))
-
-    def _is_change(self, event: Event, subject: _Subject) -> bool:
-        value = _REPEATED[event.kind][1](event)
+    def _is_change(self, event: Event, subject: _Subject, value: Hashable) -> bool:
         before = self._last.get(subject)
         self._last[subject] = (value, event.t_ns)
         if before is None or before[0] != value:
             return True
         # consecutive failures are one outage, however far apart they are
-        return event.t_ns - before[1] > _GAP_NS and event.kind.startswith("reply") and bool(event.data.get("ok"))
+        return event.t_ns - before[1] > _GAP_NS and isinstance(event, Reply | RoutedReply) and event.ok

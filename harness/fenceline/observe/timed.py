@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from fenceline.model.event import DECISION_SOURCE, Event
+from fenceline.model.event import DECISION_SOURCE, DeviceEvent, Event
 from fenceline.observe.log import EventLog
 from fenceline.observe.loop import ObserverLoop, Timer
 
@@ -60,7 +60,7 @@ class TimedObserver:
         return next((interval_s for threshold_s, interval_s in self.idle_intervals if idle_s > threshold_s), 0.0)
 
     def _on_event(self, event: Event) -> None:
-        is_fence_device_monitor = event.kind.startswith("bmc.") and event.data.get("action") == "status"
+        is_fence_device_monitor = isinstance(event, DeviceEvent) and event.action == "status"
         if event.kind not in ROUTINE_KINDS and event.source != DECISION_SOURCE and not is_fence_device_monitor:
             self._note_activity(event.t_ns)
 

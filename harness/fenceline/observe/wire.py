@@ -28,6 +28,7 @@ from fenceline.machines.network.measurement import BROADCAST
 from fenceline.machines.network.protocols import Networks
 from fenceline.machines.network.sockets import ArpFrames, FrameFilter, Icmp6Frames
 from fenceline.model.addressing import harness_address, node_of_mac, with_ipv6
+from fenceline.model.event import AddressProbe, ArpSeen, ArpSent, WireWatch
 from fenceline.model.topology import Topology
 from fenceline.model.virtual_machines import is_virtual_machine
 from fenceline.observe.log import EventLog
@@ -172,7 +173,7 @@ class WireObserver(TimedObserver):
         if self._segment != self._log.segment:
             self._throttle, self._announcement_throttle, self._segment = Throttle(), Throttle(), self._log.segment
             self._throttle_by_node = {node: Throttle() for node in self._throttle_by_node}
-            self._log.record("wire", None, "wire.watch", {"addresses": self._vips})
+            self._log.add(WireWatch(addresses=self._vips))
 
     def _read(self, source: Any, handle: Callable[[ArpClaim, int], None]) -> None:
         while (received := source.read()) is not None:
@@ -186,28 +187,27 @@ class WireObserver(TimedObserver):
     def _on_bridge_claim(self, claim: ArpClaim, t_ns: int) -> None:
         if claim.how == "dad":
             node = node_of_mac(self._topology, claim.mac)
-            self._log.record("wire", node, "dad", {"ip": claim.ip, "mac": claim.mac}, t_ns, frame_late_ns(self._log))
+            self._log.add(
+                AddressProbe(node=node, ip=claim.ip, mac=claim.mac, t_ns=t_ns, late_ns=frame_late_ns(self._log))
+            )
         elif claim.ip not in self._virtual_machine_ips and self._throttle.should_log(claim, t_ns):
-            self._log.record(
-                "wire",
-                node_of_mac(self._topology, claim.mac),
-                "arp",
-                {"ip": claim.ip, "mac": claim.mac, "how": claim.how},
-                t_ns,
-                frame_late_ns(self._log),
+            self._log.add(
+                ArpSeen(
+                    node=node_of_mac(self._topology, claim.mac),
+                    ip=claim.ip,
+                    mac=claim.mac,
+                    how=claim.how,
+                    t_ns=t_ns,
+                    late_ns=frame_late_ns(self._log),
+                )
             )
 
     def _on_cable_claim(self, node: str, claim: ArpClaim, t_ns: int) -> None:
         if claim.ip in self._virtual_machine_ips and self._throttle_by_node[node].should_log(claim, t_ns):
-            self._log.record(
-                "wire",
-                node,
-                "arp",
-                {"ip": claim.ip, "mac": claim.mac, "how": claim.how},
-                t_ns,
-                frame_late_ns(self._log),
+            self._log.add(
+                ArpSeen(
+                    node=node, ip=claim.ip, mac=claim.mac, how=claim.how, t_ns=t_ns, late_ns=frame_late_ns(self._log)
+                )
             )
         if claim.how == "gratuitous" and self._announcement_throttle.should_log(claim, t_ns):
-            self._log.record(
-                "wire", node, "arp.sent", {"ip": claim.ip, "mac": claim.mac}, t_ns, frame_late_ns(self._log)
-            )
+            self._log.add(ArpSent(node=node, ip=claim.ip, mac=claim.mac, t_ns=t_ns, late_ns=frame_late_ns(self._log)))

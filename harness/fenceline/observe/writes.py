@@ -14,6 +14,7 @@ from fenceline.machines.network.protocols import Networks
 from fenceline.machines.network.sockets import TcpTo
 from fenceline.machines.network.tcp_stream import Segment, StreamParser, dissect
 from fenceline.model.addressing import address
+from fenceline.model.event import DiskWrite
 from fenceline.model.storage import storage_kinds_in
 from fenceline.model.topology import Topology
 from fenceline.observe.log import EventLog
@@ -142,11 +143,12 @@ class WriteObserver(TimedObserver):
             self._batcher, self._log_segment = WriteBatcher(), self._log.segment
 
     def _record(self, node: str, lun: str, batch: _Batch) -> None:
-        self._log.record(
-            "storage",
-            node,
-            "write",
-            {"lun": lun, "count": batch.count},
-            batch.last_ns,
-            batch.last_ns - batch.first_ns + frame_late_ns(self._log),
+        self._log.add(
+            DiskWrite(
+                node=node,
+                lun=lun,
+                count=batch.count,
+                t_ns=batch.last_ns,
+                late_ns=batch.last_ns - batch.first_ns + frame_late_ns(self._log),
+            )
         )

@@ -13,8 +13,8 @@ from pathlib import Path
 from typing import Any
 
 from fenceline.judge import judge, load_run
-from fenceline.judge.timeline.events import FaultBegin, InitialState, ManualStep, Ready, typed
 from fenceline.judge.timeline.history import History
+from fenceline.model.event import Expectation, FaultBegin, InitialState, ManualStep, Ready, events_of
 from fenceline.model.load import TopologyError
 from fenceline.model.run_folder import AlteredRunError, read_run_facts, reporting_bad_events
 from fenceline.model.verdict import Verdict, time_scale_text
@@ -137,7 +137,7 @@ def read_row(folder: Path, diagnostics: dict[str, list[dict[str, Any]]]) -> Row 
         events, topology = load_run(folder)
         with reporting_bad_events(folder):
             judgement = judge(events, topology)
-            notes = [typed(event) for event in events if event.kind in ("manual", "initial")]
+            notes = [event for event in events if isinstance(event, ManualStep | InitialState)]
             picture = "" if judgement.verdict is Verdict.PASS else timeline_svg(events, topology, judgement)
     except AlteredRunError as error:
         return Row(name, Verdict.BROKEN, error.reason, folder=str(folder))
@@ -161,7 +161,7 @@ def read_row(folder: Path, diagnostics: dict[str, list[dict[str, Any]]]) -> Row 
         picture=picture,
         causes=tuple(diagnostics.get(name, ())) if judgement.verdict is Verdict.FAIL else (),
         versions=info.get("versions") or {},
-        expected=any(event.kind == "expect" and "outage" in event.data for event in events),
+        expected=any(expectation.outage for expectation in events_of(Expectation, events)),
         unobservable=tuple((result.check, result.reason) for result in judgement.results if result.is_unobservable),
         manual_steps=tuple(note for note in notes if isinstance(note, ManualStep)),
         initial_conditions=tuple(text for note in notes if isinstance(note, InitialState) for text in note.conditions),

@@ -15,7 +15,7 @@ import allure
 import allure_commons
 from allure_commons.types import AttachmentType
 
-from fenceline.model.event import Event
+from fenceline.model.event import Append, DiskWrite, Event, Reply
 from fenceline.model.verdict import Judgement, Verdict
 from fenceline.report.pages import phases_html, results_html
 
@@ -153,13 +153,14 @@ def _is_routine(event: Event, last: dict[tuple[object, ...], object]) -> bool:
     """Return whether ``event`` adds nothing new. ``last`` holds the latest outcome for each source, and is updated."""
     if event.kind == "tick":
         return True
-    if event.kind in ("reply", "append", "write"):
-        data = event.data
-        source = (event.kind, data.get("service"), data.get("to"), data.get("lun"))
-        outcome = (data.get("ok"), event.node)
-        previous, last[source] = last.get(source), outcome
-        return previous == outcome
-    return False
+    if isinstance(event, Reply | Append):
+        source, is_ok = (event.kind, event.service, event.recipient), event.ok
+    elif isinstance(event, DiskWrite):
+        source, is_ok = (event.kind, event.lun, None), True
+    else:
+        return False
+    previous, last[source] = last.get(source), (is_ok, event.node)
+    return previous == last[source]
 
 
 def _attach_file(

@@ -6,7 +6,18 @@ from collections import defaultdict
 from collections.abc import Iterator
 from typing import NamedTuple
 
-from fenceline.model.event import Event
+from fenceline.model.event import (
+    Address,
+    DeviceReply,
+    Event,
+    FaultBegin,
+    FaultHealed,
+    Listen,
+    Mount,
+    Step,
+    View,
+    is_baseline,
+)
 from fenceline.report.run_record import RunRecord
 from fenceline.report.tables import outage_text, violation_text, violations
 
@@ -29,12 +40,6 @@ _TEXTS = {
     "ready": ("notice", "the cluster is healthy, and {service} answers"),
     "broken": ("error", "the harness failed: {reason}"),
 }
-#: {event kind: (the key that says whether the resource is there, text if it is, text if it is not)}
-_RESOURCE_TEXTS = {
-    "mount": ("mounted", "mounted {mountpoint}", "does not have {mountpoint} mounted"),
-    "address": ("present", "took the address {ip}", "does not have the address {ip}"),
-    "listen": ("present", "listens on port {port}", "does not listen on port {port}"),
-}
 
 
 class LogLine(NamedTuple):
@@ -49,23 +54,19 @@ class LogLine(NamedTuple):
 
 def merged_log(run: RunRecord) -> list[LogLine]:
     """Return all lines of ``run`` in time order."""
-    lines = [
-        LogLine(run.seconds(line.t_ns), line.node or "", line.source, line.data["level"], line.data["line"])
-        for line in run.lines
-    ]
+    lines = [LogLine(run.seconds(line.t_ns), line.node or "", line.source, line.level, line.line) for line in run.lines]
     lines += [LogLine(run.seconds(t_ns), node or "", HARNESS, level, text) for t_ns, node, level, text in _own(run)]
     return sorted(lines, key=lambda line: line.t_s)
 
 
-def fault_text(begin: Event) -> str:
+def fault_text(begin: FaultBegin) -> str:
     """Describe the fault of a ``fault.begin`` event as the command line names it: "network-cut node=rs-01"."""
-    params = begin.data.get("params")
     options = [
         f"{name}={','.join(map(str, value)) if isinstance(value, list) else value}"
-        for name, value in (params.items() if isinstance(params, dict) else ())
+        for name, value in begin.params.items()
         if value not in (None, [], "")
     ]
-    return " ".join([str(begin.data.get("fault")), *options])
+    return " ".join([begin.fault, *options])
 
 
 def filled(template: str, event: Event) -> str:
@@ -76,12 +77,12 @@ def filled(template: str, event: Event) -> str:
 def _own(run: RunRecord) -> Iterator[tuple[int, str | None, str, str]]:
     faults: dict[str, str] = {}
     for event in run.history.events:
-        if event.kind == "fault.begin":
-            faults[str(event.data.get("id"))] = fault_text(event)
-        if event.kind in ("fault.begin", "fault.healed"):
-            verb = "fault" if event.kind == "fault.begin" else "healed"
-            yield event.t_ns, None, "warning", f"{verb}: {faults.get(str(event.data.get('id')), '?')}"
-        elif not event.data.get("baseline") and (described := _describe(event)):
+        if isinstance(event, FaultBegin):
+            faults[event.id] = fault_text(event)
+        if isinstance(event, FaultBegin | FaultHealed):
+            verb = "fault" if isinstance(event, FaultBegin) else "healed"
+            yield event.t_ns, None, "warning", f"{verb}: {faults.get(event.id, '?')}"
+        elif not is_baseline(event) and (described := _describe(event)):
             yield event.t_ns, event.node, *described
     for incident in run.judgement.incidents:
         yield incident.start_ns, None, "warning", outage_text(incident)
@@ -91,20 +92,24 @@ def _own(run: RunRecord) -> Iterator[tuple[int, str | None, str, str]]:
 
 def _describe(event: Event) -> tuple[str, str] | None:
     """Return the level and the text of ``event``, or None if it is routine."""
-    kind, data = event.kind, event.data
-    if kind in _TEXTS:
-        return _TEXTS[kind][0], filled(_TEXTS[kind][1], event)
-    if kind in _RESOURCE_TEXTS:
-        flag, present, absent = _RESOURCE_TEXTS[kind]
-        return "notice", filled(present if data.get(flag) else absent, event)
-    if kind == "quorum":
-        members = ", ".join(map(str, data.get("members") or ())) or "none"
-        return "notice", f"{'has quorum' if data.get('quorate') else 'has no quorum'}; members: {members}"
-    if kind == "step" and data.get("status") != "passed":
-        is_begin = data.get("status") == "begin"
-        return ("notice", filled("{text}", event)) if is_begin else ("error", filled("step {status}: {error}", event))
-    if kind == "bmc.done" and not data.get("ok"):
-        return "error", filled("its fence device failed at `{action}`: {error}", event)
-    if kind == "bmc.done" and data.get("action") != "status":
-        return "notice", filled("its fence device confirmed `{action}`", event)
+    if event.kind in _TEXTS:
+        return _TEXTS[event.kind][0], filled(_TEXTS[event.kind][1], event)
+    match event:
+        case Mount(mountpoint=path):
+            return "notice", f"mounted {path}" if event.mounted else f"does not have {path} mounted"
+        case Address():
+            return "notice", f"{'took' if event.present else 'does not have'} the address {event.ip}"
+        case Listen():
+            return "notice", f"{'listens' if event.present else 'does not listen'} on port {event.port}"
+        case View():
+            members = ", ".join(sorted(event.members)) or "none"
+            return "notice", f"{'has quorum' if event.quorate else 'has no quorum'}; members: {members}"
+        case Step(status="begin"):
+            return "notice", event.text
+        case Step() if event.status != "passed":
+            return "error", filled("step {status}: {error}", event)
+        case DeviceReply(ok=False):
+            return "error", filled("its fence device failed at `{action}`: {error}", event)
+        case DeviceReply() if event.action != "status":
+            return "notice", f"its fence device confirmed `{event.action}`"
     return None

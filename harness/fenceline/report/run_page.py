@@ -51,7 +51,7 @@ def write_run_files(run: RunRecord) -> Path:
     page = render(
         "run.html.j2",
         run=run,
-        name=str(lanes.scenario_of(history.events).get("name") or run.folder.name),
+        name=lanes.scenario_of(history.events).name or run.folder.name,
         opening=opening_of(run, account),
         summary=_summary(run),
         legend=legend_of(tracks),

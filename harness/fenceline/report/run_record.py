@@ -10,7 +10,7 @@ from typing import Any
 from fenceline.core.clock import SECOND
 from fenceline.judge import History, load_run
 from fenceline.judge.verdict import judge_history
-from fenceline.model.event import DECISION_SOURCE, Event
+from fenceline.model.event import Decision, LoggedLine
 from fenceline.model.node_logs import load_node_logs
 from fenceline.model.run_folder import read_run_facts
 from fenceline.model.verdict import Judgement
@@ -30,8 +30,8 @@ class RunRecord:
     folder: Path
     history: History
     judgement: Judgement
-    decisions: list[Event]
-    lines: list[Event]
+    decisions: list[Decision]
+    lines: list[LoggedLine]
     facts: dict[str, Any]
 
     def seconds(self, t_ns: float) -> float:
@@ -50,8 +50,12 @@ def load_run_record(folder: Path, judgement: Judgement | None = None) -> RunReco
     facts: dict[str, Any] = {}
     with contextlib.suppress(OSError, ValueError):
         facts = read_run_facts(folder)
-    decisions = sorted((event for event in events if event.source == DECISION_SOURCE), key=lambda event: event.t_ns)
     history = History(events, topology)
     return RunRecord(
-        folder, history, judgement or judge_history(history), decisions, load_node_logs(folder, events), facts
+        folder,
+        history,
+        judgement or judge_history(history),
+        list(history.decisions),
+        load_node_logs(folder, events),
+        facts,
     )

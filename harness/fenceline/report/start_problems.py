@@ -7,7 +7,7 @@ from pathlib import Path
 
 from fenceline.core.terminal import one_line
 from fenceline.judge import judge, load_run
-from fenceline.model.event import Event
+from fenceline.model.event import LoggedLine, Ready, Status
 from fenceline.model.node_logs import load_node_logs
 from fenceline.model.verdict import Verdict
 
@@ -23,12 +23,12 @@ def start_problems(folder: Path) -> list[str]:
     """
     events, topology = load_run(folder)
     judgement = judge(events, topology)
-    if judgement.verdict is not Verdict.FAIL and any(event.kind == "ready" for event in events):
+    if judgement.verdict is not Verdict.FAIL and any(isinstance(event, Ready) for event in events):
         return []
-    status = next((event.data for event in reversed(events) if event.kind == "state"), {})
+    status = next((event.data for event in reversed(events) if isinstance(event, Status)), {})
     # Only resources with a failed action are named, because the others may just wait for them.
     names = list(dict.fromkeys(re.sub(r"_[a-z]+_\d+ on .*", "", failure) for failure in status.get("failures", ())))
-    errors = [line for line in load_node_logs(folder, events) if line.data.get("level") in _ERROR_LEVELS]
+    errors = [line for line in load_node_logs(folder, events) if line.level in _ERROR_LEVELS]
     lines = [judgement.reason]
     for name in names[:_MAX_RESOURCES]:
         mention = next((line for line in errors if re.search(rf"\b{re.escape(name)}(\b|_)", _text(line))), None)
@@ -40,5 +40,5 @@ def start_problems(folder: Path) -> list[str]:
     return [one_line(line)[:_MAX_LINE_LENGTH] for line in lines]
 
 
-def _text(line: Event) -> str:
-    return f"{line.node} {line.source}: {line.data.get('line', '')}"
+def _text(line: LoggedLine) -> str:
+    return f"{line.node} {line.source}: {line.line}"

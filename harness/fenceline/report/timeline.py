@@ -81,7 +81,7 @@ def _can_write_text() -> bool:
 
 def _draw_header(frame: Frame, events: list[Event], topology: Topology, judgement: Judgement) -> str:
     canvas, scenario = frame.canvas, lanes.scenario_of(events)
-    name = clean(scenario.get("name") or "run without a scenario")
+    name = clean(scenario.name or "run without a scenario")
     badge = str(judgement.verdict)
     badge_width = text_width(badge, 16, bold=True) + 24
     fill, colour = palette.VERDICTS[judgement.verdict]
@@ -89,9 +89,9 @@ def _draw_header(frame: Frame, events: list[Event], topology: Topology, judgemen
     canvas.rect(left, 12, badge_width, 28, fill, stroke=palette.INK, stroke_width=1.5, rx=4)
     canvas.text(left + badge_width / 2, 32, badge, 16, bold=True, anchor="middle", fill=colour)
     canvas.text(16, 33, fit(name, left - 32, 19, bold=True), 19, bold=True)
-    parts = [clean(scenario["feature"])] if scenario.get("feature") else []
+    parts = [clean(scenario.origin)] if scenario.origin else []
     parts += [f"topology {topology.name}"]
-    parts += [f"seed {scenario['seed']}"] if scenario.get("seed") is not None else []
+    parts += [f"seed {scenario.seed}"] if scenario.seed is not None else []
     frame.y = 53
     if parts:
         canvas.text(16, frame.y, fit(" · ".join(parts), WIDTH - 32, 12), 12, fill=palette.MUTED)

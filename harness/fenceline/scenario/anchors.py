@@ -13,22 +13,30 @@ from typing import Any
 
 from fenceline.core.clock import Flag
 from fenceline.core.errors import FaultError, FencelineError
-from fenceline.judge.timeline.events import POWER_CUT_ACTIONS
-from fenceline.model.event import Event, is_event, is_fencing
+from fenceline.model.event import (
+    EVENT_TYPES,
+    POWER_CUT_ACTIONS,
+    AnchorFired,
+    DeviceRequest,
+    DrbdBacklog,
+    Event,
+    FaultBegin,
+    FaultUnconfirmed,
+    is_event,
+    is_fencing,
+)
 from fenceline.observe.log import EventLog
 
 Predicate = Callable[[Event], bool]
 
 
 def _event_of_kind(kind: str, **data: Any) -> Callable[[str | None], Predicate]:
-    return lambda node: is_event(kind, node, **data)
+    return lambda node: is_event(EVENT_TYPES[kind], node, **data)
 
 
 def _fencing_requested(node: str | None) -> Predicate:
     return lambda event: (
-        event.kind == "bmc.request"
-        and event.data.get("action") in POWER_CUT_ACTIONS
-        and (node is None or event.node == node)
+        isinstance(event, DeviceRequest) and event.action in POWER_CUT_ACTIONS and (node is None or event.node == node)
     )
 
 
@@ -50,7 +58,7 @@ ANCHOR_EVENTS: dict[str, Callable[[str | None], Predicate]] = {
 
 def replica_behind(blocks: int) -> Predicate:
     """Return a predicate for a DRBD replica that is at least ``blocks`` of 4 KiB out of sync."""
-    return lambda event: event.kind == "drbd.oos" and event.data["kib"] >= 4 * blocks
+    return lambda event: isinstance(event, DrbdBacklog) and event.kib >= 4 * blocks
 
 
 def anchor_predicate(text: str, node_of: Callable[[str], str]) -> Predicate:
@@ -94,11 +102,14 @@ class AnchoredAction:
         # the delay counts from the event's timestamp, not from its arrival
         self._log.clock.sleep(self._delay - (self._log.clock.now_ns() - event.t_ns) / 1e9)
         actual_delay_s = (self._log.clock.now_ns() - event.t_ns) / 1e9
-        self._log.record(
-            "fault",
-            event.node,
-            "anchor",
-            {"what": self.what, "after_s": round(actual_delay_s, 4), "wanted_s": self._delay, "event": event.kind},
+        self._log.add(
+            AnchorFired(
+                node=event.node,
+                what=self.what,
+                after_s=round(actual_delay_s, 4),
+                wanted_s=self._delay,
+                event=event.kind,
+            )
         )
         try:
             self._action()
@@ -142,14 +153,15 @@ class AnchoredAction:
         problem = self.disarm()
         if problem is not None:
             name = f"anchored: {self.what}"
-            # In the event log, "cost" is a fault's impact.
-            self._log.record(
-                "fault",
-                None,
-                "fault.begin",
-                {"id": name, "fault": "anchored", "targets": [], "params": {"what": self.what}, "cost": {}},
+            self._log.add(
+                FaultBegin(
+                    id=name,
+                    fault="anchored",
+                    targets=[],
+                    params={"what": self.what},
+                )
             )
-            self._log.record("fault", None, "fault.unconfirmed", {"id": name, "reason": problem})
+            self._log.add(FaultUnconfirmed(id=name, reason=problem))
 
 
 class Anchors:

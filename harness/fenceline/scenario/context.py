@@ -14,7 +14,7 @@ from fenceline.core.errors import ClusterError, ClusterSilent, FaultError, Fence
 from fenceline.judge.invariants.cluster_answers import status_timeout_s
 from fenceline.judge.pending import pending_interruptions
 from fenceline.machines.protocol import ForksMachines
-from fenceline.model.event import Event
+from fenceline.model.event import Event, FaultBegin, FaultUnconfirmed, Ready, Recovery
 from fenceline.model.load import load_with_overrides, stable_name
 from fenceline.model.topology import Topology
 from fenceline.model.verdict import Judgement
@@ -100,12 +100,7 @@ class ScenarioContext:
         self._cluster.waits.routed_replies(_CLIENT_TIMEOUT_S)
         self.run.start_captures(self._cluster)
         self._assign_roles(topology, service)
-        self.run.log.record(
-            "scenario",
-            None,
-            "ready",
-            {"service": service, "roles": self._roles, "time_scale": self._cluster.clock.time_scale},
-        )
+        self.run.log.add(Ready(service=service, roles=self._roles, time_scale=self._cluster.clock.time_scale))
         self.moments.mark_fault()  # until the first fault, deadlines count from here
 
     def _assign_roles(self, topology: Topology, service: str) -> None:
@@ -211,8 +206,7 @@ class ScenarioContext:
             else reason_to_skip_recovery(self.run.log.complete_events(), cluster.topology)
         )
         if skip_reason is not None:
-            # the event "whole" records the result of the recovery
-            self.run.log.record("scenario", None, "whole", {"skipped": skip_reason})
+            self.run.log.add(Recovery(skipped=skip_reason))
             return
         with cluster.progress.step(f"{cluster.topology.name}: healing all faults and waiting for recovery"):
             is_healthy = heal_and_recover(cluster)
@@ -323,15 +317,17 @@ class ScenarioContext:
 
     def precondition_error(self, what: str, reason: str) -> FaultError:
         """Record for the judge that the precondition ``what`` did not hold, and return the error to raise."""
-        # It is logged as an unconfirmed fault, which makes the run INVALID. "cost" is the key of a fault's impact.
+        # It is logged as an unconfirmed fault, which makes the run INVALID.
         name = f"awaited {self.clock.now_ns()}"
-        self.run.log.record(
-            "fault",
-            None,
-            "fault.begin",
-            {"id": name, "fault": "awaited", "targets": [], "params": {"what": what}, "cost": {}},
+        self.run.log.add(
+            FaultBegin(
+                id=name,
+                fault="awaited",
+                targets=[],
+                params={"what": what},
+            )
         )
-        self.run.log.record("fault", None, "fault.unconfirmed", {"id": name, "reason": reason})
+        self.run.log.add(FaultUnconfirmed(id=name, reason=reason))
         return FaultError(reason)
 
     def settle(self) -> None:

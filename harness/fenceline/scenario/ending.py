@@ -1,7 +1,7 @@
 """The end of a scenario: wait until the run has settled, heal the faults, and wait for the cluster to recover.
 
 A run has settled when no invariant needs further events for its result. The three phases are recorded for the judge in
-the events ``settled``, ``healing`` and ``whole`` (the result of the recovery): see ``fenceline.model.event``.
+the events ``settled``, ``healing`` and ``recovery``: see ``fenceline.model.event``.
 """
 
 from __future__ import annotations
@@ -27,12 +27,13 @@ from fenceline.judge.pending import (
 from fenceline.judge.registry import all_invariants
 from fenceline.judge.timeline.history import History
 from fenceline.judge.timeline.incidents import all_incidents
+from fenceline.judge.timeline.intervals import Span
 from fenceline.judge.timeline.requests import SLOW_NS
 from fenceline.judge.timeline.scsi_reservations import locked_out_nodes
 from fenceline.judge.verdict import judge
 from fenceline.machines.protocol import Power
 from fenceline.model.cluster_status import FailedAction
-from fenceline.model.event import Event
+from fenceline.model.event import Event, Expectation, Healing, PoweredOff, Recovery, Reply, ScenarioEnd, Settled
 from fenceline.model.fencing import SCSI
 from fenceline.model.storage import storage_kinds_in
 from fenceline.model.topology import Topology
@@ -123,7 +124,7 @@ def settle(
             math.inf if query_state is None else _STATE_QUERY_INTERVAL_S,
         )
     seconds = log.clock.now() - start_s
-    log.record("scenario", None, "settled", {"seconds": round(seconds, 3), "waited_for": waited_for, "after": after})
+    log.add(Settled(seconds=round(seconds, 3), waited_for=waited_for, after=after))
     return seconds
 
 
@@ -158,12 +159,10 @@ def _stopped_answering_since(log: EventLog, history: History) -> bool:
     """
     down = {incident.service for incident in all_incidents(history) if incident.end_ns is None}
     last_replies = {
-        event.data["service"]: event
-        for event in log.events()
-        if event.kind == "reply" and event.t_ns > history.log_end_ns
+        event.service: event for event in log.events() if isinstance(event, Reply) and event.t_ns > history.log_end_ns
     }
     return any(
-        name not in down and not (event.data["ok"] and event.t_ns - event.data["sent_ns"] <= SLOW_NS)
+        name not in down and not (event.ok and event.t_ns - event.sent_ns <= SLOW_NS)
         for name, event in last_replies.items()
     )
 
@@ -199,12 +198,11 @@ def reason_to_skip_recovery(events: list[Event], topology: Topology) -> str | No
     administrator can repair.
     """
     checked_after_healing = {invariant.name for invariant in all_invariants() if invariant.needs_healing}
-    # In an "expect" event, "break" names the invariant that the scenario expects to be violated.
     so_far = [
-        event for event in events if event.kind != "expect" or event.data.get("break") not in checked_after_healing
+        event for event in events if not isinstance(event, Expectation) or event.invariant not in checked_after_healing
     ]
     end_ns = max((event.t_ns for event in so_far), default=0)
-    judgement = judge([*so_far, Event(end_ns, "scenario", None, "scenario.end")], topology)
+    judgement = judge([*so_far, ScenarioEnd(t_ns=end_ns)], topology)
     if judgement.verdict in (Verdict.PASS, Verdict.UNKNOWN) and not _expected_violations(judgement):
         return None
     violated = _expected_violations(judgement)
@@ -229,7 +227,7 @@ def heal_and_recover(cluster: Any) -> bool:
         Whether the cluster is healthy. The log records faults that could not be healed, and remaining problems.
     """
     log: EventLog = cluster.log
-    log.record("scenario", None, "healing", {"faults": [active.fault.name for active in cluster.faults.active]})
+    log.add(Healing(faults=[active.fault.name for active in cluster.faults.active]))
     unhealed = cluster.faults.heal_all()
     if unhealed and _wait_for_first_member(cluster):
         unhealed = cluster.faults.heal_all()
@@ -250,19 +248,17 @@ def heal_and_recover(cluster: Any) -> bool:
         extra_s = math.ceil(resync_s + topology.stack.action_timeout_s)
         within += extra_s
         recovery.wait(extra_s)
-    log.record(
-        "scenario",
-        None,
-        "whole",
-        {
-            "seconds": round(log.clock.now() - start_s, 3),
-            "within": within,
-            "problems": recovery.problems,
-            "switched_on": recovery.switched_on,
-            "rebooted": recovery.rebooted,
-            "cleaned": recovery.cleaned,
-            **recovery.cleanup_times,
-        },
+    log.add(
+        Recovery(
+            seconds=round(log.clock.now() - start_s, 3),
+            within=within,
+            problems=recovery.problems,
+            switched_on=recovery.switched_on,
+            rebooted=recovery.rebooted,
+            cleaned=recovery.cleaned,
+            cleanup_start_ns=recovery.cleanup.start_ns,
+            cleanup_end_ns=recovery.cleanup.end_ns,
+        )
     )
     return not recovery.problems
 
@@ -270,7 +266,7 @@ def heal_and_recover(cluster: Any) -> bool:
 def _was_any_node_down(events: list[Event], since_ns: int) -> bool:
     """Return whether a node was off or booting at any time since ``since_ns``."""
     latest = {event.node: event for event in events if event.kind in ("power.off", "agent.start")}
-    return any(event.kind == "power.off" or event.t_ns > since_ns for event in latest.values())
+    return any(isinstance(event, PoweredOff) or event.t_ns > since_ns for event in latest.values())
 
 
 def _wait_for_first_member(cluster: Any) -> bool:
@@ -306,7 +302,7 @@ class _Recovery:
     switched_on: list[str] = field(default_factory=list)
     rebooted: list[str] = field(default_factory=list)
     cleaned: list[str] = field(default_factory=list)
-    cleanup_times: dict[str, int] = field(default_factory=dict)
+    cleanup: Span = Span(0, 0)
     _off_since: dict[str, float] = field(default_factory=dict)
 
     def wait(self, within: float) -> None:
@@ -356,7 +352,7 @@ class _Recovery:
     def _clean_up(self, failures: list[FailedAction]) -> None:
         start_ns = self.cluster.clock.now_ns()
         if try_cleanup(self.cluster):
-            self.cleanup_times = {"cleanup_start_ns": start_ns, "cleanup_end_ns": self.cluster.clock.now_ns()}
+            self.cleanup = Span(start_ns, self.cluster.clock.now_ns())
             self.cleaned = [failure.action for failure in failures]
 
     def _switch_on(self) -> None:

@@ -16,7 +16,7 @@ from fenceline.judge.timeline.incidents import incidents
 from fenceline.judge.timeline.outages import service_outages
 from fenceline.judge.timeline.requests import DIRECT, SLOW_NS, WRITES
 from fenceline.judge.timeline.resources import serves_clients
-from fenceline.model.event import Event
+from fenceline.model.event import Event, Expectation, Request, is_event
 from fenceline.model.verdict import CheckResult, Incident, Outage, Verdict
 from fenceline.observe.appends import APPEND_TIMEOUT_S
 from fenceline.scenario.timed_assertions import DeadlineMissed
@@ -33,7 +33,7 @@ class InterimJudge:
 
     def check(self, invariant: str) -> CheckResult:
         """Return the check result for ``invariant``, ignoring whether the scenario expects a violation."""
-        events = [event for event in self._context.run.log.complete_events() if event.kind != "expect"]
+        events = [event for event in self._context.run.log.complete_events() if not isinstance(event, Expectation)]
         # run only this check: it may be called ten times per second, and the observers share the interpreter
         return check(invariant, History(events, self._context.cluster.topology))
 
@@ -70,12 +70,12 @@ class InterimJudge:
         A request that hangs is in the log only when it has timed out.
         """
         log = self._context.run.log
-        kinds = {event.kind for event in log.events() if event.data.get("service") == service}
+        is_request = is_event(Request, service=service)
+        kinds = {event.kind for event in log.events() if is_request(event)}
         for kind in sorted(kinds & {DIRECT, WRITES}):
 
             def is_result(event: Event, kind: str = kind) -> bool:
-                is_request = event.kind == kind and event.data["service"] == service
-                return is_request and event.data["sent_ns"] > known_until_ns
+                return is_request(event) and event.kind == kind and event.sent_ns > known_until_ns
 
             with contextlib.suppress(Timeout):  # the check "evidence" reports a client that has stalled
                 log.wait_for(is_result, _RESULT_TIMEOUT_S, f"a request to {service} to end", known_until_ns)

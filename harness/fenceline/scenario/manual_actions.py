@@ -7,6 +7,7 @@ from contextlib import contextmanager
 
 from fenceline.judge.timeline.causes import COMMAND, causes_of
 from fenceline.judge.timeline.history import History
+from fenceline.model.event import FaultBegin, FaultConfirmed, FaultHealed, FaultInjected
 from fenceline.model.impact import Impact
 from fenceline.model.topology import Topology
 from fenceline.observe.log import EventLog
@@ -28,12 +29,11 @@ def manual_action(log: EventLog, topology: Topology, node: str, command: str) ->
         victims=frozenset(topology.service_nodes if is_alone else ()),
         unstable_membership=is_alone,
     )
-    identity = {"id": f"{COMMAND} {now_ns}"}
-    begin = {"fault": COMMAND, "targets": [], "params": {"node": node, "command": command}, "cost": impact.as_dict()}
-    log.record("fault", None, "fault.begin", identity | begin | {"outsider": is_alone})
-    log.record("fault", None, "fault.injected", identity)
-    log.record("fault", None, "fault.confirmed", identity | {"evidence": {"step": "the command was run"}})
+    fault_id, params = f"{COMMAND} {now_ns}", {"node": node, "command": command}
+    log.add(FaultBegin(id=fault_id, fault=COMMAND, params=params, impact=impact, is_manual=is_alone))
+    log.add(FaultInjected(id=fault_id))
+    log.add(FaultConfirmed(id=fault_id, evidence={"step": "the command was run"}))
     try:
         yield
     finally:
-        log.record("fault", None, "fault.healed", identity)
+        log.add(FaultHealed(id=fault_id))

@@ -27,11 +27,19 @@ from fenceline.judge.verdict import judge, judgement_to_json
 from fenceline.machines.drivers import DRIVERS
 from fenceline.machines.image.guest_image import find_any_image, find_image, required_key
 from fenceline.machines.kinds import CompilesKernel
-from fenceline.model.event import Event, trace_hash
+from fenceline.model.event import (
+    LOG_VERSION,
+    Event,
+    FailedFirstStart,
+    HarnessFailure,
+    ScenarioBegin,
+    ScenarioEnd,
+    trace_hash,
+)
 from fenceline.model.host_access import project_files
 from fenceline.model.load import dump_topology
 from fenceline.model.provision_cache import read_result
-from fenceline.model.run_folder import HASHED, record_name, run_hashes
+from fenceline.model.run_folder import record_name, run_hashes
 from fenceline.model.topology import Topology
 from fenceline.model.verdict import CheckResult, Judgement, Verdict
 from fenceline.observe.log import EventLog
@@ -198,15 +206,17 @@ class Run:
         replace_file(self.folder / "run.json", json.dumps(facts | identity, indent=1) + "\n")
 
     def _first_event(self, topology: Topology, t_ns: int) -> Event:
-        data = {
-            "name": self.info.scenario,
-            "feature": self.info.origin,
-            "tags": list(self.info.tags),
-            **self.info.seeds,
+        return ScenarioBegin(
+            t_ns=t_ns,
+            version=LOG_VERSION,
+            name=self.info.scenario,
+            origin=self.info.origin,
+            tags=self.info.tags,
+            seed=self.info.seed,
+            boot_seed=self.info.seeds.get("boot_seed"),
             # A replay compares events, and a changed file need not change any other event.
-            **({"files": hashes} if (hashes := [files.sha256 for _, files in project_files(topology)]) else {}),
-        }
-        return Event(t_ns, "scenario", None, "scenario.begin", data)
+            files=[str(files.sha256) for _, files in project_files(topology)],
+        )
 
     def note(self, **facts: Any) -> None:
         """Add ``facts``, which become known during the run, to run.json."""
@@ -247,15 +257,14 @@ class Run:
         A ``StartFailed`` is no failure of the harness. It has its own event, and the verdict INVALID.
         """
         if isinstance(error, StartFailed):
-            self.log.record("scenario", None, "start.failed", {"resource": error.resource, "reason": error.message})
+            self.log.add(FailedFirstStart(resource=error.resource, reason=error.message))
             return
         if is_caused_by_full_disk(error):
             error, self.hit_full_disk = DiskFullError(self.folder), True
         if isinstance(error, RunStopped):
             error = FencelineError(f"the run was stopped, because {error}")
         message = error.message if isinstance(error, FencelineError) else f"{type(error).__name__}: {error}"
-        awaited = {"awaited": True} if isinstance(error, ClusterError | Timeout) else {}
-        self.log.record("scenario", None, "broken", {"reason": message, **awaited})
+        self.log.add(HarnessFailure(reason=message, awaited=isinstance(error, ClusterError | Timeout)))
 
     def close_node_logs(self) -> None:
         """Stop keeping the nodes' logs, and save them. Idempotent."""
@@ -281,7 +290,7 @@ class Run:
         """
         if is_full(self.folder):  # consoles and captures lose data without an error
             self.broken(DiskFullError(self.folder))
-        self.log.record("scenario", None, "scenario.end", HASHED)
+        self.log.add(ScenarioEnd(hashed=True))
         assert self.topology is not None
         with uninterrupted():
             events = self.log.seal()

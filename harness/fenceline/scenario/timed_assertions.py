@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING
 from fenceline.core.errors import ClusterError, FencelineError, Timeout, Undecided
 from fenceline.judge.timeline.host_load import NEGLIGIBLE_S, host_delay_s
 from fenceline.judge.timeline.intervals import Span
-from fenceline.model.event import Event, good_reply
+from fenceline.model.event import Event, Request, good_reply
 from fenceline.model.verdict import CheckResult, Verdict
 from fenceline.observe.log import EventLog
 
@@ -161,7 +161,7 @@ class TimedAssertions:
                 event, _ = self._log.wait_for(predicate(begin), remaining_s, what, begin)
             except Timeout:
                 return (begin - self.begin_ns) / 1e9
-            begin = max(event.t_ns, event.data.get("sent_ns", 0) + 1)
+            begin = max(event.t_ns, event.sent_ns + 1 if isinstance(event, Request) else 0)
         raise AssertionError(f"{what}: not within {within:g} s of the fault")
 
     def expect_healthy(self, within: float) -> float:

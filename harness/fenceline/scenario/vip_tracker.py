@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable
 
-from fenceline.model.event import Event
+from fenceline.model.event import Address, Event, Paused, Request, Resumed
 from fenceline.model.topology import Service
 from fenceline.observe.log import EventLog
 
@@ -27,20 +27,20 @@ class VipTracker:
         self._changes += [
             event
             for event in events[self._seen :]
-            if event.kind in _KINDS and (event.kind != "address" or event.data["ip"] == self._vip)
+            if event.kind in _KINDS and (not isinstance(event, Address) or event.ip == self._vip)
         ]
         self._seen = len(events)
         holders, paused = dict[str | None, None](), set[str | None]()
         for event in self._changes:
             if event.t_ns > ns:
                 continue
-            if event.kind == "power.paused":
+            if isinstance(event, Paused):
                 paused.add(event.node)
                 continue
             paused.discard(event.node)
-            if event.kind != "power.resumed":
+            if not isinstance(event, Resumed):
                 holders.pop(event.node, None)
-            if event.kind == "address" and event.data["present"]:
+            if isinstance(event, Address) and event.present:
                 holders[event.node] = None
         return next((node for node in reversed(holders) if node not in paused), None)
 
@@ -53,7 +53,9 @@ def responders(log: EventLog, service: Service) -> Callable[[Event], str | None]
     tracker = VipTracker(log, str(service.vip.address)) if service.vip else None
 
     def responder(reply: Event) -> str | None:
-        named = None if service.real_servers else reply.data["from"] or reply.data.get("to")
-        return named or (tracker.holder_at(reply.data["sent_ns"]) if tracker else None)
+        if not isinstance(reply, Request):
+            return None
+        named = None if service.real_servers else reply.sender or reply.recipient
+        return named or (tracker.holder_at(reply.sent_ns) if tracker else None)
 
     return responder

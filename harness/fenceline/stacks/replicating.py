@@ -219,7 +219,7 @@ def vip_waits(failure: Failure, primary: str, since: Span) -> Iterator[Wait]:
     """Yield the time ``since`` its promotion in which the new ``primary`` did not have the VIP."""
     held = failure.history.held(vip_key(failure.history.topology.services[failure.service]), primary)
     lines = failure.new_lines.ranked(failure.span, primary)
-    said = cited(next((line for line in lines if "keepalived" in (line.source + line.data["line"]).lower()), None))
+    said = cited(next((line for line in lines if "keepalived" in (line.source + line.line).lower()), None))
     settings = failure.settings.quote("keepalived.conf", "script", "interval", "rise", "advert_int", node=primary)
     for span in times_of(held).complement() & [since]:
         cause = Cause(f"{primary} had been promoted, but keepalived had not given it the address{said}", settings)

@@ -58,7 +58,7 @@ def extend_log(events: list[Event], topology: Topology) -> list[Event]:
     shortened = thinned(events)
     if any(service.active == "all" for service in topology.services.values()):
         return shortened  # only writes count there
-    return stretched(stretched(shortened, "whole", AFTER_S), "ready", BEFORE_S)
+    return stretched(stretched(shortened, "recovery", AFTER_S), "ready", BEFORE_S)
 
 
 def choose_span(span: LogSpan, defect: Defect, random: Random) -> LogSpan:
@@ -72,7 +72,7 @@ def choose_span(span: LogSpan, defect: Defect, random: Random) -> LogSpan:
             *(
                 event.t_ns
                 for event in history.events_of(
-                    "fault.begin", "fault.healed", "healing", "whole", "power.off", "power.on"
+                    "fault.begin", "fault.healed", "healing", "recovery", "power.off", "power.on"
                 )
                 if event.t_ns > ready_ns
             ),

@@ -49,7 +49,7 @@ def add_unrelated_events(span: LogSpan) -> list[Event]:
         node = span.random.choice(span.topology.cluster_nodes)
         if span.history.power_at(node, ns) == "on" and span.history.power_at(node, ns - SECOND) == "on":
             new += [
-                span.event(ns, "bmc", node, "bmc.request", action="status", **{"from": "10.0.0.12"}),
+                span.event(ns, "bmc", node, "bmc.request", action="status", sender="10.0.0.12"),
                 span.event(ns, "bmc", node, "bmc.done", action="status", ok=True, error=None),
             ]
     return [*span.events, *new]

@@ -109,7 +109,7 @@ def survivor_writes_before_fencing(span: LogSpan) -> AlteredLog:
             and event.data["service"] == name
             and event.data["sent_ns"] > span.begin_ns + 1.5 * SECOND
         ]
-        survivor = pick(span, {event.data["from"] for event in acks})
+        survivor = pick(span, {event.sender for event in acks})
         others = [member for member in span.topology.cluster_nodes if member != survivor and span.is_up(member)]
         if survivor and others:
             return _with_member_unseen(span, survivor, others[0])
@@ -356,7 +356,7 @@ def _with_outage_over_budget(span: LogSpan, kind: str) -> AlteredLog:
 def _unanswered(span: LogSpan, service: str, kind: str) -> list[Event]:
     """No request of this ``kind`` is answered during the span, and nothing is written."""
     return [
-        replace(event, node=None, data=event.data | {"ok": False, "from": None, "error": "no connection"})
+        replace(event, node=None, data=event.data | {"ok": False, "sender": None, "error": "no connection"})
         if event.kind in (kind, "append") and event.data["service"] == service and span.contains(event)
         else event
         for event in span.events
@@ -494,7 +494,7 @@ def problem_remains_after_recovery(span: LogSpan) -> AlteredLog:
     )
     events = [
         replace(event, data=event.data | {"problems": [problem]})
-        if event.kind == "whole" and not event.data.get("skipped")
+        if event.kind == "recovery" and not event.data.get("skipped")
         else event
         for event in span.events
     ]
@@ -510,13 +510,13 @@ def two_nodes_answer_the_clients(span: LogSpan) -> AlteredLog:
     answers = [
         event
         for event in span.between(span.begin_ns, span.until_ns)
-        if event.kind == "reply" and event.data["service"] == service and event.data.get("from") == owner
+        if event.kind == "reply" and event.data["service"] == service and event.data.get("sender") == owner
     ]
     alternate_ids = {id(event) for event in answers[1::2]}
     return (
         len(alternate_ids) > 3
         and [
-            replace(event, node=other, data=event.data | {"from": other}) if id(event) in alternate_ids else event
+            replace(event, node=other, data=event.data | {"sender": other}) if id(event) in alternate_ids else event
             for event in span.events
         ]
         or None

@@ -227,7 +227,7 @@ def taken_from_a_node_that_only_hangs(span: LogSpan) -> AlteredLog:
 
 def _fence_request(span: LogSpan, node: str, action: str = "off") -> list[Event]:
     return [
-        span.event(span.begin_ns, "bmc", node, "bmc.request", action=action, **{"from": "10.0.0.12"}),
+        span.event(span.begin_ns, "bmc", node, "bmc.request", action=action, sender="10.0.0.12"),
         span.event(span.begin_ns + 10_000_000, "bmc", node, "bmc.done", action=action, ok=True, error=None),
     ]
 

@@ -1,6 +1,6 @@
 """The commands ``adopt`` and ``acceptance``.
 
-``adopt`` turns an existing cluster's configuration files into a test project. ``acceptance`` runs that project's scenarios.
+``adopt`` turns an existing cluster's configuration files into a test project. ``acceptance`` runs its scenarios.
 """
 
 from __future__ import annotations

@@ -72,7 +72,7 @@ def sweep(args: argparse.Namespace) -> int:
         if base_outcome.verdict in (Verdict.BROKEN, Verdict.INVALID):
             raise HostError(f"the base run is inconclusive: {base_outcome.reason}; {base_outcome.folder}")
         if base_outcome.failed:
-            log_progress(f"{base_outcome.broken[0]} is violated even without a second fault: {base_outcome.folder}")
+            log_progress(f"{base_outcome.violated[0]} is violated even without a second fault: {base_outcome.folder}")
         all_points, cases = cases_of(plan, base_outcome, topology)
         log_progress(
             f"{len(all_points)} points between {all_points[0].at_s:.3f} s and {all_points[-1].at_s:.3f} s, "
@@ -168,7 +168,8 @@ def _report(
         path = replace_file(folder / f"found-{number:05d}.feature", text)
         point = cases[number - 1][0]
         print(
-            f"{outcomes[number].broken[0]}: {point.at_s:.6f} s, after {point.description}: {outcomes[number].reason}\n"
+            f"{outcomes[number].violated[0]}: {point.at_s:.6f} s, "
+            f"after {point.description}: {outcomes[number].reason}\n"
             f"    {outcomes[number].folder}\n    {path}"
         )
     counts = {

@@ -16,6 +16,7 @@ from fenceline.faults.claims import Claim, OneShot
 from fenceline.faults.parameters import SERVICE, NameList, Node, Service, Text
 from fenceline.faults.step_text import StepContext, StepText
 from fenceline.model import common_impacts
+from fenceline.model.event import FaultBegin, HealthCheck
 from fenceline.model.impact import Impact
 from fenceline.stacks.attached import Change
 from fenceline.stacks.base import HasProperties, MaintainsNodes, require_ability
@@ -50,9 +51,9 @@ def _had_recovered(cluster: ClusterHandle) -> bool:
     """Return whether a health check has passed after all faults but the one that is being injected."""
     faults = 0
     for event in cluster.log.events():
-        if event.kind == "fault.begin":
+        if isinstance(event, FaultBegin):
             faults += 1
-        elif event.kind == "health" and not event.data["problems"]:
+        elif isinstance(event, HealthCheck) and not event.problems:
             faults = 0
     return faults <= 1
 

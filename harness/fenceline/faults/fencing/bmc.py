@@ -19,6 +19,7 @@ from fenceline.faults.step_text import StepText
 from fenceline.fencing.bmc import BmcMode
 from fenceline.fencing.client import IpmiResult, query_bmc
 from fenceline.model import common_impacts
+from fenceline.model.event import DeviceReply, Lamp
 from fenceline.model.fencing import IPMI
 from fenceline.model.impact import Impact
 
@@ -86,7 +87,7 @@ def _identify(cluster: ClusterHandle, node: str) -> tuple[IpmiResult, str | None
         return answer, None
     try:
         event, _ = cluster.log.wait_for(
-            lambda event: event.kind == "bmc.lamp" and event.data["by"] == node,
+            lambda event: isinstance(event, Lamp) and event.by == node,
             _LAMP_TIMEOUT_S,
             f"the lamp that the BMC of {node} lights",
             start_ns,
@@ -232,7 +233,7 @@ class FenceDeviceEarly(_DeviceFault):
         # The lamp is delayed like a power cut. The wait starts at the answer.
         waited = wait_for_event(
             cluster,
-            lambda event: event.kind == "bmc.lamp" and event.data["by"] == self.node,
+            lambda event: isinstance(event, Lamp) and event.by == self.node,
             self.seconds + _LAMP_TIMEOUT_S,
             f"the lamp that the BMC of {self.node} lights",
             start_ns,
@@ -258,9 +259,9 @@ class _LatentDeviceFault(_DeviceFault):
         if not answer.ok or lit_node != self.node:
             raise FaultError(f"not confirmed: the BMC of {self.node} does not execute commands: {answer.text}")
         modes = [
-            event.data.get("mode", BmcMode.NORMAL.kind)
+            event.mode or BmcMode.NORMAL.kind
             for event in cluster.log.events()
-            if event.kind == "bmc.done" and event.node == self.node and event.t_ns >= start_ns
+            if isinstance(event, DeviceReply) and event.node == self.node and event.t_ns >= start_ns
         ]
         if set(modes) != {self.mode.kind}:
             raise FaultError(

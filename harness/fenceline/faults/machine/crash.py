@@ -13,6 +13,7 @@ from fenceline.faults.node import SILENCE_S, SWITCHED_ON, MachineFault, confirm_
 from fenceline.faults.step_text import StepText
 from fenceline.machines.protocol import Power
 from fenceline.model import common_impacts
+from fenceline.model.event import PoweredOff
 from fenceline.model.fencing import SBD
 from fenceline.model.impact import Impact
 
@@ -59,7 +60,7 @@ class PowerOff(MachineFault):
         cluster.machine(self.node).power_off()
 
     def confirm(self, cluster: ClusterHandle, since_ns: int) -> dict[str, Any]:
-        wait_for_event(cluster, is_event("power.off", self.node), 5, f"{self.node} to lose power", since_ns)
+        wait_for_event(cluster, is_event(PoweredOff, self.node), 5, f"{self.node} to lose power", since_ns)
         confirm_silent(cluster, self.node)
         return {"agent": f"silent for {SILENCE_S:g} s"}
 

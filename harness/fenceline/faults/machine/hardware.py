@@ -13,6 +13,7 @@ from fenceline.faults.node import MachineFault
 from fenceline.faults.parameters import Number, Percent
 from fenceline.faults.step_text import StepText
 from fenceline.model import common_impacts
+from fenceline.model.event import TornWrite
 
 if TYPE_CHECKING:
     from fenceline.faults.cluster_handle import ClusterHandle
@@ -115,10 +116,8 @@ class PowerOffTorn(PowerOff):
     def confirm(self, cluster: ClusterHandle, since_ns: int) -> dict[str, Any]:
         evidence = super().confirm(cluster, since_ns)
         torn = next(
-            event.data
-            for event in cluster.log.events()
-            if event.t_ns >= since_ns and is_event("disk.torn", self.node)(event)
+            event for event in cluster.log.events() if event.t_ns >= since_ns and is_event(TornWrite, self.node)(event)
         )
-        if not torn["written"]:
+        if not torn.written:
             raise FaultError(f"not confirmed: the disks of {self.node} had nothing in their caches")
-        return {**evidence, "sectors_written": torn["written"], "sectors_lost": torn["lost"]}
+        return {**evidence, "sectors_written": torn.written, "sectors_lost": torn.lost}

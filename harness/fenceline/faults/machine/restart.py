@@ -19,7 +19,7 @@ from fenceline.faults.parameters import Nodes, Seconds
 from fenceline.faults.step_text import StepText, all_members
 from fenceline.machines.protocol import Power
 from fenceline.model import common_impacts
-from fenceline.model.event import Event, is_fencing
+from fenceline.model.event import DeviceReply, Event, PoweredOff, is_fencing
 from fenceline.model.impact import Impact
 
 if TYPE_CHECKING:
@@ -44,7 +44,7 @@ def _wait_for_boot_unless_fenced(
         return {"agent_started_after_s": round(wait_for_boot(cluster, node, since_ns, extra_s), 3)}
     except FaultError:
         # A machine that has not begun to execute again has no second power.off event.
-        is_switched_off = is_event("bmc.done", action="off", ok=True)
+        is_switched_off = is_event(DeviceReply, action="off", ok=True)
         events = (event for event in cluster.log.events() if event.node == node and event.t_ns >= since_ns)
         if any(is_fencing(event) or is_switched_off(event) for event in events):
             return {"node": "was fenced while it booted"}
@@ -63,7 +63,7 @@ class Reset(PowerOff):
         cluster.machine(self.node).reset()
 
     def confirm(self, cluster: ClusterHandle, since_ns: int) -> dict[str, Any]:
-        wait_for_event(cluster, is_event("power.off", self.node, why="reset"), 5, f"the reset of {self.node}", since_ns)
+        wait_for_event(cluster, is_event(PoweredOff, self.node, why="reset"), 5, f"the reset of {self.node}", since_ns)
         return _wait_for_boot_unless_fenced(cluster, self.node, since_ns)
 
 
@@ -103,7 +103,7 @@ class SlowBoot(PowerOff):
         machine.reset()
 
     def confirm(self, cluster: ClusterHandle, since_ns: int) -> dict[str, Any]:
-        wait_for_event(cluster, is_event("power.off", self.node, why="reset"), 5, f"the reset of {self.node}", since_ns)
+        wait_for_event(cluster, is_event(PoweredOff, self.node, why="reset"), 5, f"the reset of {self.node}", since_ns)
         evidence = _wait_for_boot_unless_fenced(cluster, self.node, since_ns, self.seconds)
         boot_s = evidence.get("agent_started_after_s", self.seconds)
         if boot_s < self.seconds - 1:
@@ -155,7 +155,7 @@ class PowerOffSeveral:
 
     def confirm(self, cluster: ClusterHandle, since_ns: int) -> dict[str, Any]:
         for node in self.nodes:
-            wait_for_event(cluster, is_event("power.off", node), 5, f"{node} to lose power", since_ns)
+            wait_for_event(cluster, is_event(PoweredOff, node), 5, f"{node} to lose power", since_ns)
         # A node may already be running again, because fencing switched it on. That does not disprove the power cut.
         silent = [node for node in self.nodes if cluster.machine(node).power() is Power.OFF]
         for node in silent:
@@ -163,7 +163,7 @@ class PowerOffSeveral:
         cut_times_ns = [
             event.t_ns
             for event in cluster.log.events()
-            if event.t_ns >= since_ns and event.node in self.nodes and is_event("power.off", why="power_off")(event)
+            if event.t_ns >= since_ns and event.node in self.nodes and is_event(PoweredOff, why="power_off")(event)
         ]
         return {
             "silent": silent,
@@ -200,7 +200,7 @@ class Shutdown(PowerOff):
             session.run("systemctl poweroff --no-block", within=20, check=False)
 
     def confirm(self, cluster: ClusterHandle, since_ns: int) -> dict[str, Any]:
-        is_off, what = is_event("power.off", self.node), f"{self.node} to switch itself off"
+        is_off, what = is_event(PoweredOff, self.node), f"{self.node} to switch itself off"
         try:
             shutdown_s = wait_for_event(cluster, is_off, _SHUTDOWN_TIMEOUT_S, what, since_ns)
         except FaultError as error:

@@ -16,6 +16,7 @@ from fenceline.faults.parameters import Network, Networks, Nodes, Percent, Secon
 from fenceline.faults.step_text import StepContext, StepText, all_members
 from fenceline.machines.network.packets import Packets
 from fenceline.model import common_impacts, packet_impacts
+from fenceline.model.event import LinkDown
 from fenceline.model.impact import Impact
 
 if TYPE_CHECKING:
@@ -150,7 +151,7 @@ class CutOneByOne:
         order = [
             event.node
             for event in cluster.log.events()
-            if event.t_ns >= since_ns and event.kind == "link.down" and event.data["network"] == self.networks[0]
+            if event.t_ns >= since_ns and isinstance(event, LinkDown) and event.network == self.networks[0]
         ]
         return {"order": order, **{cut.node: _brief(cut.confirm(cluster, since_ns)) for cut in self.cuts()}}
 

@@ -22,7 +22,7 @@ from fenceline.machines.network.measurement import Watch
 from fenceline.machines.network.packets import Drop, Packets
 from fenceline.model.addressing import device, vip_with_prefix
 from fenceline.model.common_impacts import services_slowed
-from fenceline.model.event import is_event
+from fenceline.model.event import Address, ArpSeen, is_event
 from fenceline.model.impact import Impact
 from fenceline.stacks.attached import AttachedStack
 
@@ -127,7 +127,7 @@ class VipConflict(_VipFault):
         vip, _ = self._vip_and_network(cluster)
 
         def is_foreign_arp(event: Any) -> bool:
-            return event.kind == "arp" and event.data.get("ip") == vip and event.data.get("mac") == FOREIGN_MAC
+            return isinstance(event, ArpSeen) and event.ip == vip and event.mac == FOREIGN_MAC
 
         waited = wait_for_event(cluster, is_foreign_arp, 5, f"a foreign host to claim {vip} by ARP", since_ns)
         return {"mac": FOREIGN_MAC, "claimed_after_s": round(waited, 3)}
@@ -175,7 +175,7 @@ class VipRemoved(OneShot, OnNode):
 
     def confirm(self, cluster: ClusterHandle, since_ns: int) -> dict[str, Any]:
         vip = str(cluster.topology.services[self.service].required_vip.address)
-        is_removal = is_event("address", self.node, ip=vip, present=False)
+        is_removal = is_event(Address, self.node, ip=vip, present=False)
         return {"after_s": round(wait_for_event(cluster, is_removal, 5, f"{self.node} to lose {vip}", since_ns), 3)}
 
     def heal(self, cluster: ClusterHandle) -> None:

@@ -20,6 +20,7 @@ from fenceline.faults.process.hang import daemon_process, process_ages, service_
 from fenceline.faults.provisioned.loads import BusyCpu
 from fenceline.faults.step_text import StepText, serving_node
 from fenceline.model import common_impacts
+from fenceline.model.event import Listen
 from fenceline.model.impact import Impact
 from fenceline.stacks.attached import AttachedStack
 
@@ -203,7 +204,7 @@ class ServiceKill(OneShot, OnNode):
         try:
             waited = wait_for_event(
                 cluster,
-                is_event("listen", self.node, port=port, present=False),
+                is_event(Listen, self.node, port=port, present=False),
                 3,
                 f"port {port} of {self.node} to close",
                 since_ns,

@@ -10,6 +10,7 @@ from typing import Any
 from fenceline.core.errors import FaultError, Timeout
 from fenceline.faults.base import is_event
 from fenceline.faults.cluster_handle import ClusterHandle
+from fenceline.model.event import EVENT_TYPES
 
 _SWITCH_MARGIN_S = 30.0  # time that a busy host may need to switch a cable
 _ARP_TIMEOUT_S = 0.05
@@ -48,7 +49,10 @@ class FabricCables:
             after = times_ns[-1] + 1 if times_ns else since_ns
             try:
                 event, _ = cluster.log.wait_for(
-                    is_event(kind, self.node, network=network), timeout_s, f"a {kind} of {self.node}", after
+                    is_event(EVENT_TYPES[kind], self.node, network=network),
+                    timeout_s,
+                    f"a {kind} of {self.node}",
+                    after,
                 )
             except Timeout as error:
                 raise FaultError(f"not confirmed: {error.message}") from error

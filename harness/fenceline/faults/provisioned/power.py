@@ -9,6 +9,7 @@ from fenceline.core.errors import FaultError
 from fenceline.faults.base import is_event, wait_for_event
 from fenceline.faults.cluster_handle import ClusterHandle
 from fenceline.faults.node import confirm_silent
+from fenceline.model.event import Paused, Resumed
 
 _TICK_INTERVAL_S = 0.25  # Fenceline's agent in each guest sends a tick, a sign of life, at this interval
 _TICK_LATENCY_S = 1.0  # time that a tick may take from the guest to the event log
@@ -21,7 +22,7 @@ class TickObserver:
         """Do nothing: the driver reports why a machine stopped."""
 
     def confirm_paused(self, cluster: ClusterHandle, node: str, since_ns: int, brief_s: float = 0.0) -> dict[str, Any]:
-        wait_for_event(cluster, is_event("power.paused", node), 5, f"{node} to be paused", since_ns)
+        wait_for_event(cluster, is_event(Paused, node), 5, f"{node} to be paused", since_ns)
         if brief_s:
             return self._confirm_past_pause(cluster, node, since_ns, brief_s)
         confirm_silent(cluster, node, 0.6)
@@ -42,7 +43,7 @@ class TickObserver:
         Raises:
             FaultError: If its agent ticked during that time.
         """
-        wait_for_event(cluster, is_event("power.resumed", node), seconds + 5, f"{node} to resume", since_ns)
+        wait_for_event(cluster, is_event(Resumed, node), seconds + 5, f"{node} to resume", since_ns)
         min_gap_s = seconds - _TICK_INTERVAL_S / 2
         with contextlib.suppress(FaultError):
             cluster.poll(

@@ -18,7 +18,7 @@ from fenceline.faults.node import has_rebooted_during, is_up_after_boot, lost_po
 from fenceline.faults.parameters import DrbdResource
 from fenceline.faults.step_text import StepText
 from fenceline.model import common_impacts
-from fenceline.model.event import Event
+from fenceline.model.event import DrbdConnection, DrbdDisk, DrbdHandler, DrbdRole, Event
 from fenceline.model.impact import Impact
 from fenceline.storage.drbd import resources as drbd
 from fenceline.storage.drbd.judging.split_brain import SPLIT_BRAIN
@@ -79,9 +79,7 @@ def is_in_sync(cluster: ClusterHandle, resource: str) -> bool:
 
 def reports_split_brain(resource: str) -> Callable[[Event], bool]:
     """Return a predicate for the events in which DRBD reports a split brain of ``resource``."""
-    return lambda event: (
-        event.kind == "drbd.helper" and event.data["resource"] == resource and event.data["helper"] in SPLIT_BRAIN
-    )
+    return lambda event: isinstance(event, DrbdHandler) and event.resource == resource and event.helper in SPLIT_BRAIN
 
 
 def repair_split_brain(cluster: ClusterHandle, resource: str, victim: str) -> None:
@@ -181,9 +179,9 @@ class _ReplicaFault(OnNode):
 
     def _wait_for_disk_state(self, cluster: ClusterHandle, states: tuple[str, ...], since_ns: int) -> float:
         def is_disk_in_state(event: Any) -> bool:
-            if event.kind != "drbd.disk" or event.node != self.node:
+            if not isinstance(event, DrbdDisk) or event.node != self.node:
                 return False
-            return event.data["resource"] == self.resource and event.data["disk"] in states
+            return event.resource == self.resource and event.disk in states
 
         return wait_for_event(
             cluster,
@@ -270,14 +268,14 @@ class DrbdSplitBrain(_ReplicaFault):
         is_reported = wait_for_reaction(
             cluster, lambda: was_seen(reports_split_brain(self.resource)), 2 * config.connect_int + _NOTICE_MARGIN_S
         )
-        if not is_reported and not was_seen(is_event("drbd.role", self.node, resource=self.resource, role="Primary")):
+        if not is_reported and not was_seen(is_event(DrbdRole, self.node, resource=self.resource, role="Primary")):
             raise FaultError(f"not confirmed: {self.node} was not seen as primary of {self.resource}")
         return {"was_primary": self.node, "reported_by_drbd": is_reported}
 
     def heal(self, cluster: ClusterHandle) -> None:
         # Replicas that have connected since the split brain agree again. This one may now have the only current data.
         is_split, is_report = True, reports_split_brain(self.resource)
-        is_connection = is_event("drbd.connection", resource=self.resource, connection="Connected")
+        is_connection = is_event(DrbdConnection, resource=self.resource, connection="Connected")
         for event in cluster.log.events():
             is_split = is_report(event) or (is_split and not is_connection(event))
         if is_split and cluster.is_running(self.node) and not is_in_sync(cluster, self.resource):

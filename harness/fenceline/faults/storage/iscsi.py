@@ -11,6 +11,7 @@ from fenceline.faults.claims import Claim, OneShot
 from fenceline.faults.node import GuestFault, is_up_after_boot, lost_power_since
 from fenceline.faults.step_text import StepText
 from fenceline.model import common_impacts
+from fenceline.model.event import PoweredOff
 from fenceline.model.impact import Impact
 from fenceline.model.storage import STORAGE
 from fenceline.storage.iscsi.target import PORT, link_commands, target_name
@@ -155,7 +156,7 @@ class SessionLogout(_SessionFault):
         """Return whether the machine has gone down since ``since_ns``, waiting briefly for the event."""
         try:
             wait_for_event(
-                cluster, is_event("power.off", self.node), _POWER_OFF_TIMEOUT_S, f"{self.node} to be lost", since_ns
+                cluster, is_event(PoweredOff, self.node), _POWER_OFF_TIMEOUT_S, f"{self.node} to be lost", since_ns
             )
         except FaultError:
             return False

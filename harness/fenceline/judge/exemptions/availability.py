@@ -8,7 +8,6 @@ from itertools import takewhile
 
 from fenceline.core.clock import SECOND
 from fenceline.judge.exemptions.registry import Exemption, exempt_times
-from fenceline.judge.timeline.events import ConsideredFenced, PowerOff, Unclean
 from fenceline.judge.timeline.history import History, first, first_ns, once_per_run
 from fenceline.judge.timeline.intervals import IntervalSet, Span, to_ns
 from fenceline.judge.timeline.membership import member_losses
@@ -18,6 +17,7 @@ from fenceline.judge.timeline.outages import service_outages
 from fenceline.judge.timeline.ownership import interruptions_during
 from fenceline.judge.timeline.phases import detection_ns
 from fenceline.judge.timeline.resource_actions import resource_actions, resource_names
+from fenceline.model.event import ConsideredFenced, PoweredOff, Unclean
 from fenceline.model.survivability import (
     Lack,
     affects_service,
@@ -186,5 +186,5 @@ def _fencing(history: History, node: str, outage: Span, is_lost: bool) -> Iterat
         since = Span(wish.t_ns, outage.end_ns)
         claim = first(claim for claim in history.of(ConsideredFenced, during=since) if claim.target == node)
         end_ns = claim.t_ns if claim else wish.t_ns + to_ns(history.topology.fencing.delay.get(node, 0.0))
-        lost_race_ns = first_ns(history.of(PowerOff, wish.node, since))
+        lost_race_ns = first_ns(history.of(PoweredOff, wish.node, since))
         yield Span(outage.start_ns if is_lost else wish.t_ns, min(end_ns, lost_race_ns))

@@ -8,7 +8,6 @@ from fenceline.judge.exemptions.availability import NO_QUORUM, cannot_run
 from fenceline.judge.exemptions.fencing import LOSSY_LINKS, frozen_file_system
 from fenceline.judge.exemptions.registry import Exemption
 from fenceline.judge.timeline.causes import causes_of
-from fenceline.judge.timeline.events import FaultStage, FinalWait, Resumed, View
 from fenceline.judge.timeline.fault_records import FaultRecord, fault_records, faults_during
 from fenceline.judge.timeline.history import History
 from fenceline.judge.timeline.interruption_causes import faults_behind
@@ -21,6 +20,7 @@ from fenceline.judge.timeline.ownership import (
     resource_intervals,
     stop_begun_ns,
 )
+from fenceline.model.event import FaultHealed, Recovery, Resumed, View
 from fenceline.model.survivability import apart_services, coupled_services, has_quorum, required_services
 from fenceline.model.verdict import ExemptionUse
 
@@ -98,7 +98,7 @@ def _follows_cleanup(history: History, interruption: Interruption) -> bool:
         return False
     return any(
         interruption.start_ns in Span(recovery.cleanup_start_ns, recovery.cleanup_end_ns + _CLEANUP_REACTION_NS)
-        for recovery in history.of(FinalWait, kind="whole")
+        for recovery in history.of(Recovery)
         if any(f" on {interruption.old_owner}:" in failure for failure in recovery.cleaned)
     )
 
@@ -222,7 +222,7 @@ def _move_undone_ns(history: History, interruption: Interruption) -> int | None:
 def _healing_times_ns(history: History, applies: Callable[[FaultRecord], object]) -> Iterator[int]:
     """Yield when the healing of each fault that ``applies`` began and ended. The cluster may react in between."""
     ids = {record.begin.id for record in fault_records(history) if applies(record)}
-    for healed in (healed for healed in history.of(FaultStage, kind="fault.healed") if healed.id in ids):
+    for healed in (healed for healed in history.of(FaultHealed) if healed.id in ids):
         yield from (healed.t_ns - to_ns(healed.seconds), healed.t_ns)
 
 

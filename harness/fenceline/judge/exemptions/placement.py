@@ -4,11 +4,11 @@ from __future__ import annotations
 
 from fenceline.judge.exemptions.registry import Exemption
 from fenceline.judge.timeline.causes import causes_of
-from fenceline.judge.timeline.events import PowerOn
 from fenceline.judge.timeline.history import History
 from fenceline.judge.timeline.intervals import Ended, Span, to_ns
 from fenceline.judge.timeline.ownership import Interruption, interruptions, ownership_intervals, resource_intervals
 from fenceline.judge.timeline.resource_actions import resource_actions, resource_names
+from fenceline.model.event import PoweredOn
 from fenceline.model.verdict import ExemptionUse
 
 FAILED_THERE = Exemption(
@@ -31,7 +31,7 @@ BACK_BEFORE_TAKEOVER = Exemption(
 
 def failed_there(history: History, interruption: Interruption, node: str) -> list[ExemptionUse]:
     """Return an exemption if the service may have failed on ``node`` since it booted."""
-    name, boot = interruption.service, history.last(PowerOn, node, interruption.start_ns)
+    name, boot = interruption.service, history.last(PoweredOn, node, interruption.start_ns)
     since = Span(boot.t_ns if boot else history.start_ns, interruption.span.end_ns)
     starts_ns = (held.start.latest_ns for held in resource_intervals(history, name, node))
     start_was_tried = any(ns in interruption.span.widened(-1, -1) for ns in starts_ns)

@@ -3,11 +3,11 @@
 from __future__ import annotations
 
 from fenceline.judge.exemptions.registry import Exemption
-from fenceline.judge.timeline.events import Request
 from fenceline.judge.timeline.history import History
 from fenceline.judge.timeline.intervals import Span
 from fenceline.judge.timeline.ownership import interruptions_during
 from fenceline.judge.timeline.records import lost_series
+from fenceline.model.event import Request
 from fenceline.model.verdict import ExemptionUse
 
 WITHIN_RPO = Exemption(

@@ -7,10 +7,10 @@ from dataclasses import replace
 
 from fenceline.judge.exemptions.registry import Exemption
 from fenceline.judge.timeline.causes import causes_of
-from fenceline.judge.timeline.events import Expectation, FinalWait
 from fenceline.judge.timeline.history import History, first_ns
 from fenceline.judge.timeline.intervals import FOREVER, Span, to_ns
 from fenceline.judge.timeline.requests import LONG_GAP_NS
+from fenceline.model.event import Expectation, Recovery
 from fenceline.model.verdict import ExemptionUse, Outage
 
 EXPECTED_OUTAGE = Exemption(
@@ -34,7 +34,7 @@ def manual_changes(history: History) -> list[ExemptionUse]:
 
 def recovered_ns(history: History) -> int:
     """Return when the final recovery check succeeded, or FOREVER."""
-    return first_ns(check for check in history.of(FinalWait, kind="whole") if not (check.problems or check.skipped))
+    return first_ns(check for check in history.of(Recovery) if not (check.problems or check.skipped))
 
 
 def expected_outage(history: History, service: str, span: Span, slack_ns: int = 0) -> list[ExemptionUse]:

@@ -14,7 +14,6 @@ from fenceline.core.clock import SECOND
 from fenceline.judge.exemptions.registry import Exemption
 from fenceline.judge.timeline.causes import Cause, causes_of
 from fenceline.judge.timeline.downtime import RECOVERED_AFTER_NS, gap_downtime
-from fenceline.judge.timeline.events import DiskWrite
 from fenceline.judge.timeline.fault_records import FaultRecord, fault_records
 from fenceline.judge.timeline.history import History, once_per_run, times_of
 from fenceline.judge.timeline.intervals import TRUSTED_LATE_NS, IntervalSet, Span, to_ns
@@ -22,6 +21,7 @@ from fenceline.judge.timeline.operations import ACTIONS, fencing_attempts, fenci
 from fenceline.judge.timeline.ownership import ownership_intervals
 from fenceline.judge.timeline.phases import detection_ns
 from fenceline.judge.timeline.requests import DIRECT, LONG_GAP_NS, SLOW_NS, WRITES, counted_requests, is_lost
+from fenceline.model.event import DiskWrite
 from fenceline.model.survivability import affects_service, required_services, spans_nodes
 from fenceline.model.verdict import ExemptionUse, Outage
 

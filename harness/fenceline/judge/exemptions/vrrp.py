@@ -7,12 +7,11 @@ The owner releases the address when it hears an advertisement from a better node
 from __future__ import annotations
 
 from fenceline.judge.exemptions.registry import Exemption
-from fenceline.judge.timeline.events import PowerOff, Resumed
 from fenceline.judge.timeline.history import History, first_ns
 from fenceline.judge.timeline.intervals import FOREVER, TRUSTED_LATE_NS, Ended, Interval, Span, to_ns
 from fenceline.judge.timeline.node_states import PAUSED
 from fenceline.judge.timeline.resources import vip_key
-from fenceline.model.event import Event
+from fenceline.model.event import Event, PoweredOff, Resumed
 from fenceline.model.verdict import ExemptionUse
 
 VRRP_HANDOVER = Exemption(
@@ -113,7 +112,7 @@ def _resumed_ns(history: History, node: str, later: Interval) -> int:
     """Return when ``node`` resumed after the start of ``later``. FOREVER if it lost power first or never resumed."""
     since = Span(later.span.start_ns)
     resumed_ns = first_ns(history.of(Resumed, node, since))
-    return resumed_ns if resumed_ns <= first_ns(history.of(PowerOff, node, since)) else FOREVER
+    return resumed_ns if resumed_ns <= first_ns(history.of(PoweredOff, node, since)) else FOREVER
 
 
 def _released_soon(history: History, interval: Interval, since_ns: int) -> bool:

@@ -13,11 +13,11 @@ from fenceline.core.clock import SECOND
 from fenceline.judge.check_results import Tally, TimeLimit
 from fenceline.judge.exemptions.scenario import manual_changes
 from fenceline.judge.registry import invariant
-from fenceline.judge.timeline.events import Arp, Stall, Tick
 from fenceline.judge.timeline.fault_records import faults_during
 from fenceline.judge.timeline.history import History, first, first_ns
 from fenceline.judge.timeline.intervals import CLEAN_GAP_NS, TRUSTED_LATE_NS, Edge, Interval, Span, to_ns
 from fenceline.judge.timeline.resources import addresses
+from fenceline.model.event import Arp, Stall, Tick
 from fenceline.model.evidence import Evidence
 from fenceline.model.verdict import CheckResult, Harm, Verdict
 

@@ -8,10 +8,10 @@ from fenceline.judge.check_results import Tally, TimeLimit
 from fenceline.judge.exemptions.scenario import manual_changes
 from fenceline.judge.registry import invariant
 from fenceline.judge.timeline.causes import causes_of
-from fenceline.judge.timeline.events import FaultStage
 from fenceline.judge.timeline.fault_records import FaultRecord, fault_records
 from fenceline.judge.timeline.history import History
 from fenceline.judge.timeline.intervals import Span
+from fenceline.model.event import FaultStage
 from fenceline.model.impact import Impact
 from fenceline.model.verdict import CheckResult
 

@@ -8,11 +8,11 @@ from fenceline.core.clock import SECOND
 from fenceline.judge.check_results import Tally, TimeLimit
 from fenceline.judge.exemptions.scenario import manual_changes
 from fenceline.judge.registry import invariant
-from fenceline.judge.timeline.events import UnansweredQuery
 from fenceline.judge.timeline.fault_records import faults_during
 from fenceline.judge.timeline.history import History
 from fenceline.judge.timeline.impairment import impaired_times
 from fenceline.judge.timeline.intervals import Span
+from fenceline.model.event import UnansweredQuery
 from fenceline.model.topology import Topology
 from fenceline.model.verdict import CheckResult, Verdict
 

@@ -10,7 +10,6 @@ from fenceline.core.clock import SECOND
 from fenceline.judge.check_results import Tally
 from fenceline.judge.exemptions.recovery_point import within_rpo
 from fenceline.judge.registry import invariant
-from fenceline.judge.timeline.events import ReadBack, Request, Thinned
 from fenceline.judge.timeline.history import History
 from fenceline.judge.timeline.intervals import Span
 from fenceline.judge.timeline.records import (
@@ -21,7 +20,7 @@ from fenceline.judge.timeline.records import (
     without_records,
     writes_to,
 )
-from fenceline.model.event import Event
+from fenceline.model.event import Event, ReadBack, Request, Thinned
 from fenceline.model.evidence import Evidence
 from fenceline.model.storage import storage_kinds
 from fenceline.model.verdict import CheckResult, ExemptionUse, Harm, Verdict

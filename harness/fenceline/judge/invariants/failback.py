@@ -8,12 +8,12 @@ from dataclasses import dataclass
 from fenceline.judge.check_results import Tally, TimeLimit
 from fenceline.judge.exemptions.scenario import manual_changes, recovered_ns
 from fenceline.judge.registry import invariant
-from fenceline.judge.timeline.events import FaultBegin, Status
 from fenceline.judge.timeline.history import History, first, first_ns
 from fenceline.judge.timeline.impairment import impairments
 from fenceline.judge.timeline.intervals import FOREVER, Span
 from fenceline.judge.timeline.ownership import interruptions, owner_at
 from fenceline.model.cluster_status import status_problems, unmanaged_problems
+from fenceline.model.event import FaultBegin, Status
 from fenceline.model.impact import Impact
 from fenceline.model.survivability import is_independent, spans_nodes
 from fenceline.model.topology import Topology
@@ -95,7 +95,7 @@ def _healthy_spans(history: History) -> Iterator[Span]:
     impact. A failed action keeps a service off its node until it is cleaned up.
     """
     topology, final_ns, since_ns = history.topology, recovered_ns(history), FOREVER
-    for event in history.events_of("state", "fault.begin", "healing", "whole"):
+    for event in history.events_of("state", "fault.begin", "healing", "recovery"):
         # A status without resources means that the configuration has not been read yet.
         has_status = isinstance(event, Status) and event.resources
         if has_status and not (status_problems(topology, event.data) or unmanaged_problems(topology, event.data)):

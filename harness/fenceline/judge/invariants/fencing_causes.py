@@ -9,7 +9,6 @@ from fenceline.judge.check_results import Tally
 from fenceline.judge.exemptions.fencing import frozen_file_system
 from fenceline.judge.registry import invariant
 from fenceline.judge.timeline.causes import DECISION_S, causes_of, describe_causes
-from fenceline.judge.timeline.events import PowerOff
 from fenceline.judge.timeline.fencings import (
     Fencing,
     cut_requests,
@@ -22,7 +21,7 @@ from fenceline.judge.timeline.history import History
 from fenceline.judge.timeline.intervals import Span, to_ns
 from fenceline.judge.timeline.membership import member_losses
 from fenceline.judge.timeline.views import was_loss_detected
-from fenceline.model.event import is_self_shutdown
+from fenceline.model.event import PoweredOff, is_self_shutdown
 from fenceline.model.impact import Impact
 from fenceline.model.verdict import CheckResult, Harm
 
@@ -86,7 +85,7 @@ def fenced_only_for_cause(history: History) -> CheckResult:
                 kind="fencing-requested",
                 nodes=(request.node,),
             )
-    for stop in filter(is_self_shutdown, history.of(PowerOff, during=after_fault & Span(end_ns=history.end_ns))):
+    for stop in filter(is_self_shutdown, history.of(PoweredOff, during=after_fault & Span(end_ns=history.end_ns))):
         if stop.node in history.topology.service_nodes and not causes.explains_stop(stop.node, stop.t_ns):
             tally.fail(
                 stop.t_ns,

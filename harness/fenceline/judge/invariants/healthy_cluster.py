@@ -6,7 +6,6 @@ from itertools import pairwise
 
 from fenceline.judge.check_results import Tally
 from fenceline.judge.registry import invariant
-from fenceline.judge.timeline.events import PowerOff
 from fenceline.judge.timeline.fencings import (
     cut_requests,
     describe_fencing,
@@ -17,7 +16,7 @@ from fenceline.judge.timeline.fencings import (
 from fenceline.judge.timeline.history import History
 from fenceline.judge.timeline.intervals import FOREVER, Span
 from fenceline.judge.timeline.resources import all_resource_keys, describe_start
-from fenceline.model.event import Event, is_self_shutdown
+from fenceline.model.event import Event, PoweredOff, is_self_shutdown
 from fenceline.model.verdict import CheckResult, Harm
 
 
@@ -48,7 +47,7 @@ def healthy_cluster_fences_nobody(history: History) -> CheckResult:
             phase = "before any fault" if fencing.requested_ns in healthy else "while the cluster formed"
             kind = "fenced" if fencing.requested_ns in healthy else "fenced-while-forming"
             add(kind, fencing.node, fencing.at_ns, describe_fencing(history, fencing), fencing.events[-1], phase=phase)
-    for stop in filter(is_self_shutdown, history.of(PowerOff, during=healthy)):
+    for stop in filter(is_self_shutdown, history.of(PoweredOff, during=healthy)):
         tally.fail(
             stop.t_ns,
             f"{describe_shutdown(history, stop)}, before any fault",

@@ -10,9 +10,9 @@ from typing import TypeVar
 from fenceline.judge.check_results import Tally
 from fenceline.judge.linearization import Call, is_linearizable
 from fenceline.judge.registry import invariant
-from fenceline.judge.timeline.events import RegisterOperation
 from fenceline.judge.timeline.history import History
 from fenceline.judge.timeline.registers import OK, WRITE, databases, describe_operation, reads_with, registers_of
+from fenceline.model.event import RegisterOperation
 from fenceline.model.evidence import Evidence
 from fenceline.model.verdict import CheckResult, Harm, Verdict
 

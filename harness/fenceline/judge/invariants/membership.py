@@ -11,22 +11,22 @@ from fenceline.judge.check_results import Tally
 from fenceline.judge.exemptions.fencing import LOSSY_LINKS
 from fenceline.judge.registry import invariant
 from fenceline.judge.timeline.causes import Cause, Split, causes_of
-from fenceline.judge.timeline.events import (
-    AgentStart,
-    FaultBegin,
-    FaultStage,
-    FinalWait,
-    HostWait,
-    LinkChange,
-    Power,
-    PowerOff,
-    View,
-)
 from fenceline.judge.timeline.fault_records import fault_records
 from fenceline.judge.timeline.history import History, first_ns
 from fenceline.judge.timeline.host_load import host_delay_s, starvation_remark
 from fenceline.judge.timeline.intervals import Edge, IntervalSet, Span, to_ns
 from fenceline.judge.timeline.membership import Loss, member_losses
+from fenceline.model.event import (
+    AgentStart,
+    FaultBegin,
+    FaultStage,
+    HostWait,
+    LinkChange,
+    Power,
+    PoweredOff,
+    Recovery,
+    View,
+)
 from fenceline.model.impact import Impact
 from fenceline.model.survivability import connected_partitions
 from fenceline.model.verdict import CheckResult, ExemptionUse, Harm, Verdict
@@ -131,9 +131,9 @@ def _judge_exclusion(history: History, tally: Tally, loss: Loss, allowed_ns: int
     if loss.span.length_ns <= allowed_ns:
         return
     causes, pair, span = causes_of(history), (loss.survivor, loss.lost), history.logged(loss.span)
-    has_not_recovered = any(check.problems for check in history.of(FinalWait, kind="whole"))
+    has_not_recovered = any(check.problems for check in history.of(Recovery))
     healing_ns = first_ns(history.events_of("healing") if has_not_recovered else ())
-    until_ns = min(span.end_ns, healing_ns, *(first_ns(history.of(PowerOff, node, span)) for node in pair))
+    until_ns = min(span.end_ns, healing_ns, *(first_ns(history.of(PoweredOff, node, span)) for node in pair))
     all_causes: list[Cause | Split] = [*causes.faults, *causes.splits]
     ends = {cause.span.end_ns + 1 for cause in all_causes}
     ends |= {down.end_ns + causes.reaction_ns + 1 for node in pair for down in causes.downtime.get(node, ())}

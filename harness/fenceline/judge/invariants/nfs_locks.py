@@ -11,11 +11,11 @@ from fenceline.judge.check_results import Tally
 from fenceline.judge.exemptions.leases import LEASE_EXPIRED, nfs_client_isolated
 from fenceline.judge.exemptions.scenario import manual_changes
 from fenceline.judge.registry import invariant
-from fenceline.judge.timeline.events import LockTest
 from fenceline.judge.timeline.history import History
 from fenceline.judge.timeline.intervals import FOREVER, Edge, Span
 from fenceline.judge.timeline.records import writes_to
 from fenceline.judge.timeline.resources import resource_keys
+from fenceline.model.event import LockTest
 from fenceline.model.evidence import Evidence
 from fenceline.model.verdict import CheckResult, Verdict
 

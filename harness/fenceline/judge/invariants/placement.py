@@ -10,12 +10,12 @@ from fenceline.judge.exemptions.placement import failed_there, placement_overrid
 from fenceline.judge.exemptions.scenario import manual_changes
 from fenceline.judge.registry import invariant
 from fenceline.judge.timeline.eligibility import eligible_nodes
-from fenceline.judge.timeline.events import View
 from fenceline.judge.timeline.history import History
 from fenceline.judge.timeline.intervals import Ended, Interval, IntervalSet, Span, check_overlap, is_after, to_ns
 from fenceline.judge.timeline.node_states import BASELINE_NS
 from fenceline.judge.timeline.ownership import Interruption, interruptions, resource_intervals
 from fenceline.judge.timeline.resources import describe_start, resource_keys
+from fenceline.model.event import View
 from fenceline.model.survivability import is_independent
 from fenceline.model.topology import Topology
 from fenceline.model.verdict import CheckResult, Verdict

@@ -8,10 +8,10 @@ from itertools import accumulate
 from fenceline.core.clock import SECOND
 from fenceline.judge.check_results import Tally
 from fenceline.judge.registry import invariant
-from fenceline.judge.timeline.events import RegisterOperation
 from fenceline.judge.timeline.history import History
 from fenceline.judge.timeline.intervals import to_ns
 from fenceline.judge.timeline.registers import OK, Register, databases, describe_operation, reads_with, registers_of
+from fenceline.model.event import RegisterOperation
 from fenceline.model.evidence import Evidence
 from fenceline.model.verdict import CheckResult, Harm
 

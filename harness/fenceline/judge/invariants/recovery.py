@@ -7,23 +7,23 @@ from __future__ import annotations
 
 from fenceline.judge.check_results import Tally
 from fenceline.judge.registry import invariant
-from fenceline.judge.timeline.events import (
-    Expectation,
-    FaultBegin,
-    FinalWait,
-    HealthCheck,
-    InitialState,
-    ManualStep,
-    PowerOff,
-    Status,
-)
 from fenceline.judge.timeline.fault_records import fault_records
 from fenceline.judge.timeline.history import History, first, first_ns
 from fenceline.judge.timeline.incidents import all_incidents
 from fenceline.judge.timeline.intervals import Span
 from fenceline.judge.timeline.scsi_reservations import locked_out_nodes
 from fenceline.model.cluster_status import classified_problems
-from fenceline.model.event import is_fencing
+from fenceline.model.event import (
+    Expectation,
+    FaultBegin,
+    HealthCheck,
+    InitialState,
+    ManualStep,
+    PoweredOff,
+    Recovery,
+    Status,
+    is_fencing,
+)
 from fenceline.model.verdict import CheckResult, Harm, Verdict
 
 
@@ -48,7 +48,7 @@ def cluster_recovers(history: History) -> CheckResult:
     The harness skips the recovery if the verdict is already decided, and in a manual session.
     """
     tally, healing = Tally("recovery"), first(history.events_of("healing"))
-    check = first(history.of(FinalWait, kind="whole"))
+    check = first(history.of(Recovery))
     if healing is None or (check and check.skipped):
         skipped = check.skipped if check else ""
         return tally.result("", otherwise=skipped or "the log was closed before anything was healed")
@@ -101,7 +101,7 @@ def _kind_of_failure(history: History, waited: Span) -> str:
     return "+".join(["not-recovered", *sorted(kinds if statuses else ["no-status"])])
 
 
-def _judge_recovered(history: History, tally: Tally, check: FinalWait) -> None:
+def _judge_recovered(history: History, tally: Tally, check: Recovery) -> None:
     """Check a cluster that was reported healthy. One with a pending fencing has not recovered."""
     nodes, events = history.topology.service_nodes, history.events_of("scsi.key", "power.on", "power.off")
     locked_out = sorted(locked_out_nodes(event for event in events if event.t_ns <= check.t_ns).keys() & nodes)
@@ -117,7 +117,7 @@ def _judge_recovered(history: History, tally: Tally, check: FinalWait) -> None:
             tally.add(Verdict.UNKNOWN, check.t_ns, reason, health)
     afterwards = Span(check.t_ns + 1, history.end_ns)
     afterwards &= Span(end_ns=first_ns(history.of(FaultBegin, during=afterwards)))
-    stops = (event for event in events if isinstance(event, PowerOff) or is_fencing(event))
+    stops = (event for event in events if isinstance(event, PoweredOff) or is_fencing(event))
     if lost := first(event for event in stops if event.t_ns in afterwards and event.node in nodes):
         reason = f"the cluster was healthy at {history.at(check.t_ns)}, and lost {lost.node} at {history.at(lost.t_ns)}"
         tally.fail_unless_starved(

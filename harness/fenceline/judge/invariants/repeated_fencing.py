@@ -11,11 +11,10 @@ from fenceline.judge.exemptions.fencing import FENCE_RACE, LOSSY_LINKS
 from fenceline.judge.exemptions.scenario import manual_changes
 from fenceline.judge.registry import invariant
 from fenceline.judge.timeline.causes import Cause, Split, causes_of
-from fenceline.judge.timeline.events import PowerOff, View
 from fenceline.judge.timeline.fencings import Fencing, describe_fencing, describe_shutdown, fencings
 from fenceline.judge.timeline.history import History, first
 from fenceline.judge.timeline.intervals import Span
-from fenceline.model.event import is_self_shutdown
+from fenceline.model.event import PoweredOff, View, is_self_shutdown
 from fenceline.model.verdict import CheckResult, ExemptionUse, Harm
 
 #: If more membership losses than this are expected, they cannot be distinguished from a fencing loop.
@@ -41,7 +40,7 @@ def one_fault_one_fencing(history: History) -> CheckResult:
     for index, fencing in enumerate(judged):
         _judge_fencing(history, tally, fencing, judged[:index])
     for node in history.topology.service_nodes:
-        for before, stop in pairwise(history.of(PowerOff, node, Span(end_ns=history.end_ns))):
+        for before, stop in pairwise(history.of(PoweredOff, node, Span(end_ns=history.end_ns))):
             has_new_fault = any(before.t_ns < cause.span.start_ns <= stop.t_ns for cause in causes.faults)
             if is_self_shutdown(stop) and not has_new_fault and causes.explains_stop(node, stop.t_ns):
                 since = f"though no fault had begun since it went off at {history.at(before.t_ns)}"

@@ -4,11 +4,11 @@ from __future__ import annotations
 
 from fenceline.judge.check_results import Tally
 from fenceline.judge.registry import invariant
-from fenceline.judge.timeline.events import FilesystemUse
 from fenceline.judge.timeline.history import History
 from fenceline.judge.timeline.intervals import Key, overlaps
 from fenceline.judge.timeline.resources import exclusive_mounts, service_of
 from fenceline.judge.timeline.scsi_reservations import held_with_access
+from fenceline.model.event import FilesystemUse
 from fenceline.model.verdict import CheckResult, Harm, Verdict
 
 

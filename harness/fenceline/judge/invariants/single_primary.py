@@ -7,9 +7,9 @@ from itertools import pairwise, takewhile
 
 from fenceline.judge.check_results import Tally
 from fenceline.judge.registry import invariant
-from fenceline.judge.timeline.events import RegisterOperation
 from fenceline.judge.timeline.history import History, first
 from fenceline.judge.timeline.registers import OK, WRITE, databases, describe_operation, operations_of
+from fenceline.model.event import RegisterOperation
 from fenceline.model.evidence import Evidence
 from fenceline.model.verdict import CheckResult, Harm, Verdict
 

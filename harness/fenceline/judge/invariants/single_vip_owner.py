@@ -6,12 +6,11 @@ from fenceline.core.clock import SECOND
 from fenceline.judge.check_results import Tally
 from fenceline.judge.exemptions.vrrp import handover, is_handover_pending, just_resumed, not_heard_yet, rival_yielded
 from fenceline.judge.registry import invariant
-from fenceline.judge.timeline.events import Arp, Request
 from fenceline.judge.timeline.history import History
 from fenceline.judge.timeline.intervals import Key, Span, overlaps
 from fenceline.judge.timeline.requests import DIRECT, ROUTED, requests_of
 from fenceline.judge.timeline.resources import addresses, service_of, vip_key
-from fenceline.model.event import Event
+from fenceline.model.event import Arp, ArpSeen, Event, Request
 from fenceline.model.verdict import CheckResult, Harm, Verdict
 
 
@@ -60,7 +59,7 @@ def _judge_claims(history: History, tally: Tally, key: Key) -> None:
     current: Arp | None = None
     # By claimer: its last claim, and the rival's claim that superseded it.
     lost: dict[tuple[str, str | None], tuple[Arp, Arp]] = {}
-    for claim in (claim for claim in history.of(Arp, kind="arp") if claim.ip == key[1]):
+    for claim in (claim for claim in history.of(ArpSeen) if claim.ip == key[1]):
         mac, node = claimer = _claimer(claim)
         subject = f"claimed {claim.ip} at {history.at(claim.t_ns)}"
         if node is None:

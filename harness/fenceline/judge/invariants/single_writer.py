@@ -14,7 +14,6 @@ from dataclasses import dataclass
 from fenceline.core.clock import SECOND
 from fenceline.judge.check_results import Tally
 from fenceline.judge.registry import invariant
-from fenceline.judge.timeline.events import DiskWrite
 from fenceline.judge.timeline.fencings import cut_replies
 from fenceline.judge.timeline.history import History, first
 from fenceline.judge.timeline.impairment import impact_at
@@ -22,6 +21,7 @@ from fenceline.judge.timeline.intervals import Edge, Ended, Interval, Span, over
 from fenceline.judge.timeline.requests import WRITES, requests_of
 from fenceline.judge.timeline.resources import exclusive_mounts
 from fenceline.judge.timeline.scsi_reservations import is_refused
+from fenceline.model.event import DiskWrite
 from fenceline.model.evidence import Evidence
 from fenceline.model.storage import storage_kinds_in
 from fenceline.model.verdict import CheckResult, Harm, Verdict

@@ -11,14 +11,13 @@ from fenceline.judge.exemptions.scenario import expected_outage, manual_changes
 from fenceline.judge.registry import invariant
 from fenceline.judge.timeline.causes import causes_of
 from fenceline.judge.timeline.eligibility import eligible_nodes
-from fenceline.judge.timeline.events import PowerOff, PowerOn, Unclean, View
 from fenceline.judge.timeline.fencings import DEVICE_TOLERANCE_NS, cut_requests
 from fenceline.judge.timeline.history import History, first, first_ns, times_of
 from fenceline.judge.timeline.impairment import impairments
 from fenceline.judge.timeline.intervals import FOREVER, Ended, Span, to_ns
 from fenceline.judge.timeline.ownership import Interruption, interruptions, resource_intervals
 from fenceline.judge.timeline.views import views_during
-from fenceline.model.event import Event
+from fenceline.model.event import Event, PoweredOff, PoweredOn, Unclean, View
 from fenceline.model.fencing import SBD
 from fenceline.model.verdict import CheckResult, Harm, Verdict
 
@@ -45,7 +44,7 @@ def standby_takes_over(history: History) -> CheckResult:
     tally, takeovers = Tally("standby takes over", manual_changes(history)), 0
     reaction_ns = causes_of(history).reaction_ns
     for interruption in chain.from_iterable(interruptions(history, name) for name in history.topology.services):
-        stops = history.of(PowerOff, interruption.old_owner, interruption.span)
+        stops = history.of(PoweredOff, interruption.old_owner, interruption.span)
         was_off, was_paused = interruption.how is Ended.OFF or bool(stops), interruption.how is Ended.PAUSED
         if not interruption.is_in_place:
             takeovers += interruption.new_owner is not None and (was_off or was_paused)
@@ -135,7 +134,7 @@ def _failback_race_remark(history: History, interruption: Interruption, node: st
     Either node may win that race. A start that began just then counts too, because the cluster had already ordered it.
     """
     owner, domain = interruption.old_owner, history.topology.services[interruption.service].domain
-    boot = history.last(PowerOn, owner, interruption.span.end_ns)
+    boot = history.last(PoweredOn, owner, interruption.span.end_ns)
     if not (domain.failback and domain.prefers(owner, node) and boot and boot.t_ns > interruption.start_ns):
         return ""
     rejoined_ns = _rejoined_ns(history, interruption, node, boot.t_ns)

@@ -13,7 +13,6 @@ from functools import cached_property, reduce
 from itertools import pairwise
 from operator import or_
 
-from fenceline.judge.timeline.events import LinkChange, Paused, Unclean, View
 from fenceline.judge.timeline.fault_records import FaultRecord, fault_records, faults_during
 from fenceline.judge.timeline.fencings import fencing_events
 from fenceline.judge.timeline.history import History, once_per_run
@@ -24,6 +23,7 @@ from fenceline.judge.timeline.views import (
     was_loss_detected,
     with_observed_departures,
 )
+from fenceline.model.event import LinkChange, Paused, Unclean, View
 from fenceline.model.impact import Impact
 from fenceline.model.survivability import connected_partitions, has_quorum, poorly_connected, possible_survivors
 from fenceline.model.topology import Topology

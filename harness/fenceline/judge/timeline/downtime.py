@@ -13,7 +13,6 @@ from itertools import groupby, pairwise
 from math import sqrt
 
 from fenceline.core.clock import SECOND
-from fenceline.judge.timeline.events import Request
 from fenceline.judge.timeline.history import History, once_per_run
 from fenceline.judge.timeline.intervals import FOREVER, IntervalSet, Span
 from fenceline.judge.timeline.outage_bounds import RequestIndex, begin_error_ns, end_error_ns
@@ -28,6 +27,7 @@ from fenceline.judge.timeline.requests import (
     is_lost,
     outage_gaps,
 )
+from fenceline.model.event import Request
 
 #: Good replies end an outage only if they continue for this long.
 STEADY_NS = SECOND // 2

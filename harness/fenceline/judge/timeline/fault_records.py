@@ -8,13 +8,13 @@ from __future__ import annotations
 from dataclasses import dataclass, replace
 
 from fenceline.core.clock import SECOND
-from fenceline.judge.timeline.events import FaultBegin, FaultStage, Paused, PowerOff
 from fenceline.judge.timeline.fencings import cut_requests, fencing_events
 from fenceline.judge.timeline.history import History, once_per_run
 from fenceline.judge.timeline.intervals import FOREVER, Span, to_ns
 from fenceline.judge.timeline.remote_nodes import stayed_connected
 from fenceline.judge.timeline.views import returned_ns, was_loss_detected
 from fenceline.model.common_impacts import paths_lost, sbd_disks_lost
+from fenceline.model.event import FaultBegin, FaultStage, FaultUnconfirmed, Paused, PoweredOff
 from fenceline.model.impact import Impact
 
 #: The cluster may learn of a healing this long before the log records it.
@@ -38,7 +38,7 @@ class FaultRecord:
     injected_ns: int | None
     confirmed_ns: int | None
     healed_ns: int | None
-    unconfirmed: FaultStage | None
+    unconfirmed: FaultUnconfirmed | None
     unhealed: FaultStage | None
 
     @property
@@ -57,13 +57,14 @@ class FaultRecord:
 def fault_records(history: History) -> tuple[FaultRecord, ...]:
     """Return all faults in the log, in the order in which they began."""
     stages = {(stage.id, stage.kind.removeprefix("fault.")): stage for stage in history.of(FaultStage)}
+    unconfirmed = {stage.id: stage for stage in history.of(FaultUnconfirmed)}
     records = []
     for begin in history.of(FaultBegin):
         injected_ns, confirmed_ns, healed_ns = (
             stages[begin.id, name].t_ns if (begin.id, name) in stages else None
             for name in ("injected", "confirmed", "healed")
         )
-        failures = stages.get((begin.id, "unconfirmed")), stages.get((begin.id, "unhealed"))
+        failures = unconfirmed.get(begin.id), stages.get((begin.id, "unhealed"))
         record = FaultRecord(begin, Span(begin.t_ns), begin.impact, injected_ns, confirmed_ns, healed_ns, *failures)
         record = replace(record, span=Span(begin.t_ns, _end_ns(history, record)))
         records.append(replace(record, impact=_effective_impact(history, record)))
@@ -78,7 +79,7 @@ def faults_during(history: History, span: Span) -> list[FaultRecord]:
 def is_running_its_course(history: History, record: FaultRecord) -> bool:
     """Return whether the fault has a fixed duration, and neither a healing nor a power cut has ended it early."""
     targets, since = record.begin.targets, Span(record.begin.t_ns)
-    was_cleared = bool(targets) and all(history.of(PowerOff, node, since) for node in targets)
+    was_cleared = bool(targets) and all(history.of(PoweredOff, node, since) for node in targets)
     return record.scheduled_end_ns < FOREVER and record.healed_ns is None and not was_cleared
 
 
@@ -116,7 +117,7 @@ def _unnoticed_pauses(history: History, record: FaultRecord) -> set[str]:
         node
         for node in history.topology.cluster_nodes
         if history.of(Paused, node, Span(record.begin.t_ns, record.injected_ns))
-        and not (history.of(PowerOff, node, record.span) or was_loss_detected(history, node, record.span))
+        and not (history.of(PoweredOff, node, record.span) or was_loss_detected(history, node, record.span))
     }
 
 

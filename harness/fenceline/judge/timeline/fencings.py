@@ -5,19 +5,20 @@ from __future__ import annotations
 from dataclasses import dataclass
 
 from fenceline.core.clock import SECOND
-from fenceline.judge.timeline.events import (
+from fenceline.judge.timeline.history import ALWAYS, History, first, first_ns, once_per_run
+from fenceline.judge.timeline.intervals import FOREVER, Span, to_ns
+from fenceline.judge.timeline.node_states import OFF
+from fenceline.model.event import (
     ConsideredFenced,
     DeviceReply,
     DeviceRequest,
     DiskWrite,
+    Event,
     NodeEvent,
-    PowerOff,
+    PoweredOff,
     ScsiKey,
+    is_fencing,
 )
-from fenceline.judge.timeline.history import ALWAYS, History, first, first_ns, once_per_run
-from fenceline.judge.timeline.intervals import FOREVER, Span, to_ns
-from fenceline.judge.timeline.node_states import OFF
-from fenceline.model.event import Event, is_fencing
 from fenceline.model.evidence import Evidence, available_evidence
 from fenceline.model.topology import Topology
 
@@ -88,7 +89,7 @@ def _all_fencing_events(history: History) -> list[NodeEvent]:
         elif isinstance(event, ScsiKey) and event.preempted and event.node not in key_removed_ns:
             key_removed_ns[event.node] = event.t_ns
             events.append(event)
-        elif isinstance(event, PowerOff) and is_fencing(event):
+        elif isinstance(event, PoweredOff) and is_fencing(event):
             since_ns = key_removed_ns.get(event.node)
             if since_ns is None or event.t_ns - since_ns > timeout_ns:
                 events.append(event)
@@ -100,7 +101,7 @@ def fencings(history: History) -> list[Fencing]:
     """Return all fencings in the log, in time order."""
     result = []
     for event in fencing_events(history):
-        request = _first_request(history, event) if isinstance(event, PowerOff) else None
+        request = _first_request(history, event) if isinstance(event, PoweredOff) else None
         events = (request, event) if request else (event,)
         result.append(Fencing(event.node, event.t_ns, events[0].t_ns, events))
     timeout_ns = to_ns(history.topology.fencing.timeout)
@@ -111,7 +112,7 @@ def fencings(history: History) -> list[Fencing]:
     return sorted(result, key=lambda fencing: fencing.at_ns)
 
 
-def _first_request(history: History, cut: PowerOff) -> Event | None:
+def _first_request(history: History, cut: PoweredOff) -> Event | None:
     """Return the first request that led to ``cut``, since the last boot and within the fencing timeout.
 
     For a node that SBD reset, return the last poison pill that another node wrote.
@@ -163,7 +164,7 @@ def describe_request(history: History, request: DeviceRequest) -> str:
     return f'{request.sender} asked the fence device of {request.node} for "{request.action}" at {at}'
 
 
-def describe_shutdown(history: History, stop: PowerOff, again: bool = False) -> str:
+def describe_shutdown(history: History, stop: PoweredOff, again: bool = False) -> str:
     """Describe a reboot or shutdown from inside a machine for a message."""
     verb = "rebooted" if stop.why == "reboot" else "shut down"
     return f"{stop.node} {verb} by itself {'again ' if again else ''}at {history.at(stop.t_ns)}"

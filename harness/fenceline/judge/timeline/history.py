@@ -6,20 +6,39 @@ from bisect import bisect_left, bisect_right
 from collections import defaultdict
 from collections.abc import Callable, Collection, Hashable, Iterable, Sequence
 from functools import cached_property, wraps
+from itertools import chain
 from typing import Any, Concatenate, ParamSpec, TypeVar, cast
 
 from fenceline.core.clock import SECOND
-from fenceline.judge.timeline.events import EVENT_TYPES, E, FilesystemUse, LinkChange, PowerOn, Ready, typed
 from fenceline.judge.timeline.intervals import FOREVER, Edge, Interval, IntervalSet, Key, Span, by_start
 from fenceline.judge.timeline.node_states import OFF, ON, POWER, QUORUM, node_intervals
 from fenceline.judge.timeline.resources import all_resource_keys
-from fenceline.model.event import DECISION_SOURCE, Event
+from fenceline.model.event import (
+    EVENT_TYPES,
+    Address,
+    AgentStart,
+    Decision,
+    DrbdRole,
+    E,
+    Event,
+    FilesystemUse,
+    LinkChange,
+    Listen,
+    MalformedEvent,
+    Mount,
+    Power,
+    PoweredOn,
+    Ready,
+    View,
+    events_of,
+)
 from fenceline.model.topology import Topology
 from fenceline.model.verdict import Outage
 
 T = TypeVar("T")
 P = ParamSpec("P")
 ALWAYS = Span()
+_STATE_CHANGES = Power, Mount, FilesystemUse, Address, Listen, View, DrbdRole, AgentStart
 
 
 def once_per_run(function: Callable[Concatenate[History, P], T]) -> Callable[Concatenate[History, P], T]:
@@ -56,6 +75,7 @@ class History:
 
     Attributes:
         decisions: The stack's own account of what it did. It is no evidence, so the queries below leave it out.
+        malformed: The events whose data does not fit their kind. The queries leave them out too.
         start_ns: The first timestamp.
         log_end_ns: The last timestamp.
         end_ns: The end of the scenario.
@@ -64,10 +84,10 @@ class History:
     def __init__(self, events: Iterable[Event], topology: Topology, disabled_exemptions: Collection[str] = ()) -> None:
         self.topology, self.disabled_exemptions = topology, disabled_exemptions
         ordered = sorted(events, key=_timestamp)
-        self.events = tuple(event for event in ordered if event.source != DECISION_SOURCE)
-        self.decisions = tuple(event for event in ordered if event.source == DECISION_SOURCE)
+        self.events = tuple(event for event in ordered if not isinstance(event, Decision | MalformedEvent))
+        self.decisions = tuple(events_of(Decision, ordered))
         self.cache: dict[Hashable, Any] = {}
-        self._malformed: list[tuple[Event, str]] = []
+        self.malformed = events_of(MalformedEvent, ordered)
         self._indexes: dict[str, list[int]] = defaultdict(list)
         for index, event in enumerate(self.events):
             self._indexes[event.kind].append(index)
@@ -90,43 +110,28 @@ class History:
 
     @once_per_run
     def events_of(self, *kinds: str) -> Sequence[Event]:
-        """Return all events of these kinds in time order, typed if their kind has a type."""
-        by_index = {index: event for kind in kinds for index, event in self._typed(kind).items()}
-        return tuple(by_index[index] for index in sorted(by_index))
+        """Return all events of these kinds in time order."""
+        return tuple(
+            self.events[index] for index in sorted(chain(*(self._indexes.get(kind, ()) for kind in set(kinds))))
+        )
 
     def has(self, kind: str) -> bool:
         """Return whether the log has an event of ``kind``."""
         return kind in self._indexes
-
-    def malformed_events(self) -> list[tuple[Event, str]]:
-        """Return the events whose data does not fit their kind, each with the reason. The checks do not see them."""
-        for kind in self._indexes:
-            self._typed(kind)
-        return self._malformed
 
     @once_per_run
     def reports_of(self, node: str) -> list[Event]:
         """Return all events from the guest agent of ``node``."""
         return [event for event in self.events if event.node == node and event.source == "guest"]
 
-    def boots(self, node: str, during: Span = ALWAYS) -> list[PowerOn]:
+    def boots(self, node: str, during: Span = ALWAYS) -> list[PoweredOn]:
         """Return the events in which ``node`` was powered on."""
-        return [event for event in self.of(PowerOn, node, during) if not event.baseline]
+        return [event for event in self.of(PoweredOn, node, during) if not event.baseline]
 
     @once_per_run
     def _select(self, cls: type[Event], node: str | None, kind: str) -> Sequence[Event]:
         kinds = [kind] if kind else [name for name, other in EVENT_TYPES.items() if issubclass(other, cls)]
         return tuple(event for event in self.events_of(*kinds) if node in (None, event.node))
-
-    @once_per_run
-    def _typed(self, kind: str) -> dict[int, Event]:
-        by_index = {}
-        for index in self._indexes.get(kind, ()):
-            try:
-                by_index[index] = typed(self.events[index])
-            except ValueError as error:
-                self._malformed.append((self.events[index], str(error)))
-        return by_index
 
     # -- the course of the run --
 
@@ -163,16 +168,9 @@ class History:
     @cached_property
     def _intervals(self) -> dict[Key, tuple[Interval, ...]]:
         by_node: dict[str, list[Event]] = defaultdict(list)
-        kinds = ("mount", "filesystem", "address", "listen", "quorum", "drbd.role", "agent.start")
-        parsed = {
-            index: event
-            for kind in self._indexes
-            if kind in kinds or kind.startswith("power.")
-            for index, event in self._typed(kind).items()
-        }
-        for index, event in enumerate(self.events):
-            if event.node is not None and (index in parsed or event.source == "guest"):
-                by_node[event.node].append(parsed.get(index, event))
+        for event in self.events:
+            if event.node is not None and (isinstance(event, _STATE_CHANGES) or event.source == "guest"):
+                by_node[event.node].append(event)
         by_key: dict[Key, list[Interval]] = {key: [] for key in (POWER, QUORUM, *all_resource_keys(self.topology))}
         by_key |= {use.key: [] for use in self.of(FilesystemUse)}
         for node, events in by_node.items():

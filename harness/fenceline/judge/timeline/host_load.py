@@ -10,11 +10,10 @@ from collections.abc import Iterable, Iterator
 from itertools import chain, pairwise
 
 from fenceline.core.clock import SECOND
-from fenceline.judge.timeline.events import AgentStart, HostWait, PowerOff, PowerOn, ResourceAction, Tick, typed
 from fenceline.judge.timeline.history import History
 from fenceline.judge.timeline.intervals import Span, to_ns
 from fenceline.model.common_impacts import MONITOR_TIMEOUT_S
-from fenceline.model.event import Event
+from fenceline.model.event import AgentStart, Event, HostWait, PoweredOff, PoweredOn, ResourceAction, Tick, events_of
 
 #: A shorter delay by the host is not mentioned in the reason for a verdict.
 NEGLIGIBLE_S = 0.05
@@ -29,7 +28,7 @@ def host_delay_s(events: Iterable[Event], *spans: Span) -> float:
     Each sampling period counts with the longest wait of any machine, capped at the part of the period that lies within
     a span. That is an upper bound for the delay of a failover, whichever machine it was waiting for.
     """
-    samples = (typed(event) for event in events if event.kind == "host.waited")
+    samples = events_of(HostWait, events)
     return sum(
         min(max(sample.waits_s.values(), default=0.0), (_period(sample) & span).seconds)
         for sample in samples
@@ -90,7 +89,7 @@ def _silences(history: History, node: str, at_ns: int) -> Iterator[Span]:
     if not history.has("tick"):
         yield period
         return
-    signs = (history.of(cls, node, period.widened(SECOND)) for cls in (PowerOff, PowerOn, AgentStart, Tick))
+    signs = (history.of(cls, node, period.widened(SECOND)) for cls in (PoweredOff, PoweredOn, AgentStart, Tick))
     events = sorted(chain.from_iterable(signs), key=lambda event: event.t_ns)
     for before, event in pairwise([*events, None]):
         # A node that is off or booting is silent, but it is not a member that could be lost.

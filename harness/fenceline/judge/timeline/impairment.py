@@ -7,20 +7,6 @@ from collections.abc import Callable
 from dataclasses import dataclass, field, replace
 from itertools import takewhile
 
-from fenceline.judge.timeline.events import (
-    AgentStart,
-    DeviceReply,
-    Drbd,
-    FaultBegin,
-    FaultStage,
-    NodeEvent,
-    Paused,
-    PowerOff,
-    PowerOn,
-    Resumed,
-    ScsiKey,
-    View,
-)
 from fenceline.judge.timeline.fault_records import FaultRecord, fault_records
 from fenceline.judge.timeline.fencings import fencing_within_s
 from fenceline.judge.timeline.history import History, once_per_run
@@ -28,7 +14,23 @@ from fenceline.judge.timeline.intervals import FOREVER, IntervalSet, Span, to_ns
 from fenceline.judge.timeline.replica_states import ReplicaStates
 from fenceline.judge.timeline.views import with_observed_departures
 from fenceline.model.common_impacts import MEMBER_TIMEOUT_FRACTION, machine_lost
-from fenceline.model.event import Event, is_fencing
+from fenceline.model.event import (
+    AgentStart,
+    DeviceReply,
+    Drbd,
+    Event,
+    FaultBegin,
+    FaultHealed,
+    FaultStage,
+    NodeEvent,
+    Paused,
+    PoweredOff,
+    PoweredOn,
+    Resumed,
+    ScsiKey,
+    View,
+    is_fencing,
+)
 from fenceline.model.impact import Impact
 from fenceline.model.survivability import legitimate_victims, partition_victims
 from fenceline.model.topology import Topology
@@ -82,7 +84,7 @@ def _timeline(history: History, confirmed_only: bool) -> list[Impairment]:
         record.begin.id: record for record in fault_records(history) if not (confirmed_only and record.unconfirmed)
     }
     endings = [
-        FaultStage(record.span.end_ns, "", None, "fault.healed", id=fault_id)
+        FaultHealed(t_ns=record.span.end_ns, id=fault_id)
         for fault_id, record in records.items()
         if record.span.end_ns != record.healed_ns
     ]
@@ -134,7 +136,7 @@ class _Tracker:
                 self.active[event.id] = self.records[event.id]
             case FaultStage():
                 return self.active.pop(event.id, None) is not None
-            case PowerOff() | ScsiKey(preempted=True):
+            case PoweredOff() | ScsiKey(preempted=True):
                 self._mark_absent(event)
             case Paused():
                 self.paused_ns[event.node] = event.t_ns
@@ -154,7 +156,7 @@ class _Tracker:
         since_victim_ns = 0 if node in self.victims else event.t_ns - self.victim_until_ns.get(node, -FOREVER)
         had_cause = node in self.absent and self.absent[node].has_cause
         has_cause = had_cause or not is_fencing(event) or since_victim_ns <= to_ns(fencing_within_s(self.topology))
-        self.absent[node] = _Absence(has_cause, isinstance(event, PowerOff) and event.why == "fence")
+        self.absent[node] = _Absence(has_cause, isinstance(event, PoweredOff) and event.why == "fence")
         self.paused_ns.pop(node, None)
         self.restarting.pop(node, None)
         if is_fencing(event):
@@ -181,7 +183,7 @@ class _Tracker:
         if absence is None:
             return has_restarted
         sign_of_return = View if node in self.topology.cluster_nodes else AgentStart
-        if isinstance(event, PowerOn):
+        if isinstance(event, PoweredOn):
             absence.powered_on_ns = event.t_ns
         elif isinstance(event, DeviceReply):
             absence.is_confirmed |= absence.awaits_confirmation and event.ok and not event.cuts_power

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from dataclasses import dataclass
 
-from fenceline.judge.timeline.events import DeviceReply, ScsiKey, View
 from fenceline.judge.timeline.fault_records import fault_records
 from fenceline.judge.timeline.fencings import DEVICE_TOLERANCE_NS, fencing_events
 from fenceline.judge.timeline.history import History, first_ns, once_per_run
@@ -12,7 +11,7 @@ from fenceline.judge.timeline.impairment import impaired_times
 from fenceline.judge.timeline.intervals import FOREVER, Edge, Ended, Span
 from fenceline.judge.timeline.remote_nodes import is_fenced_and_not_back
 from fenceline.judge.timeline.views import was_member
-from fenceline.model.event import Event
+from fenceline.model.event import DeviceReply, Event, ScsiKey, View
 
 
 @dataclass(frozen=True, slots=True)

@@ -6,9 +6,8 @@ from collections.abc import Sequence
 from dataclasses import replace
 
 from fenceline.core.clock import SECOND
-from fenceline.judge.timeline.events import Address, AgentStart, Drbd, FilesystemUse, Listen, Mount, Power, View
 from fenceline.judge.timeline.intervals import Edge, Ended, Interval, Key
-from fenceline.model.event import Event
+from fenceline.model.event import Address, AgentStart, Drbd, Event, FilesystemUse, Listen, Mount, Power, View
 
 #: The guest agent reports the complete state when it starts. A resource that it reports again within this time was
 #: held without a break. Any other resource had been released by then.

@@ -10,7 +10,6 @@ from collections.abc import Iterator
 from dataclasses import dataclass, replace
 from itertools import pairwise
 
-from fenceline.judge.timeline.events import Power, PowerOff, Unclean, View
 from fenceline.judge.timeline.fault_records import FaultRecord
 from fenceline.judge.timeline.fencings import cut_requests
 from fenceline.judge.timeline.history import History, first_ns, once_per_run
@@ -18,6 +17,7 @@ from fenceline.judge.timeline.impairment import Impairment, impairments
 from fenceline.judge.timeline.intervals import FOREVER, Edge, IntervalSet, Span
 from fenceline.judge.timeline.views import current_views
 from fenceline.model.common_impacts import node_evacuated
+from fenceline.model.event import Power, PoweredOff, Unclean, View
 from fenceline.model.impact import Impact
 from fenceline.model.survivability import Partition
 
@@ -75,7 +75,7 @@ def _is_stopping(history: History, fault: FaultRecord, node: str, ns: int) -> bo
     if node not in fault.impact.left.intersection(fault.begin.targets) or ns >= (fault.confirmed_ns or FOREVER):
         return False
     since = Span(fault.begin.t_ns, ns)
-    return not history.of(PowerOff, node, since) and all(view.members for view in history.of(View, node, since))
+    return not history.of(PoweredOff, node, since) and all(view.members for view in history.of(View, node, since))
 
 
 def _has_quorum(view: View, views: dict[str, View], predicted: Impairment) -> bool:
@@ -95,5 +95,5 @@ def _unclean_times(history: History, node: str) -> IntervalSet:
         return IntervalSet([Span()])
     wishes = [*(event for event in history.of(Unclean) if event.target == node), *cut_requests(history, node)]
     return IntervalSet(
-        Span(Edge.of(wish).earliest_ns, first_ns(history.of(PowerOff, node, Span(wish.t_ns)))) for wish in wishes
+        Span(Edge.of(wish).earliest_ns, first_ns(history.of(PoweredOff, node, Span(wish.t_ns)))) for wish in wishes
     )

@@ -6,12 +6,12 @@ from collections.abc import Iterator
 from dataclasses import dataclass
 from itertools import pairwise
 
-from fenceline.judge.timeline.events import ConsideredFenced, DeviceReply, DeviceRequest, PowerOff, Unclean
 from fenceline.judge.timeline.fencings import fencings
 from fenceline.judge.timeline.history import ALWAYS, History, first_ns, once_per_run
 from fenceline.judge.timeline.intervals import Edge, Ended, IntervalSet, Span, to_ns
 from fenceline.judge.timeline.ownership import resource_intervals
 from fenceline.judge.timeline.resource_actions import resource_actions, resource_names
+from fenceline.model.event import ConsideredFenced, DeviceReply, DeviceRequest, PoweredOff, Unclean
 
 ACTIONS = ("start", "stop")
 
@@ -48,7 +48,7 @@ def operations(history: History, service: str, node: str, action: str) -> list[O
     successors = [
         *(event for kind in ACTIONS for event in resource_actions(history, f"{kind}.begin", where, names, ALWAYS)),
         *(wish for wish in history.of(Unclean) if wish.target == node),
-        *history.of(PowerOff, node),
+        *history.of(PoweredOff, node),
     ]
     successors.sort(key=lambda event: event.t_ns)
     result = []

@@ -5,8 +5,8 @@ from __future__ import annotations
 from bisect import bisect_left, bisect_right
 
 from fenceline.core.clock import SECOND
-from fenceline.judge.timeline.events import Request
 from fenceline.judge.timeline.requests import LONG_GAP_NS, PROBE_NS, SLOW_NS, Gap, is_lost
+from fenceline.model.event import Request
 
 #: The normal response time is the longest one in this window before an outage. A guest with one CPU stalls for about 20
 #: ms once a second, which a shorter window would sometimes miss.
@@ -58,7 +58,7 @@ def begin_error_ns(gap: Gap, index: RequestIndex, start_ns: int, end_ns: int) ->
     handshake_ns = max((request.connect_ns or response_ns for request in good), default=0)
 
     def overdue_ns(request: Request) -> int:
-        is_syn_lost = request.has_not_connected or request.connect_ns >= SLOW_NS  # TCP repeats a SYN after a second
+        is_syn_lost = request.connect_ns is None or request.connect_ns >= SLOW_NS  # TCP repeats a SYN after a second
         return min(request.t_ns, request.sent_ns + (handshake_ns if is_syn_lost else response_ns))
 
     late_ns, since_ns = (gap.before.late_ns, gap.before.sent_ns) if gap.before else (0, start_ns)

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from fenceline.core.clock import SECOND
 from fenceline.judge.timeline.downtime import Downtime, downtime, gap_downtime
-from fenceline.judge.timeline.events import Request
 from fenceline.judge.timeline.history import History, first_ns, once_per_run
 from fenceline.judge.timeline.intervals import FOREVER, TRUSTED_LATE_NS, Edge, IntervalSet, Span
 from fenceline.judge.timeline.node_states import ON
@@ -12,6 +11,7 @@ from fenceline.judge.timeline.ownership import interruptions, ownership_interval
 from fenceline.judge.timeline.phases import DEGRADED, Failover
 from fenceline.judge.timeline.requests import DIRECT, ROUTED, WRITES, availability_requests
 from fenceline.judge.timeline.resources import ownership_keys, serves_clients, vip_key
+from fenceline.model.event import Request
 from fenceline.model.topology import Service
 from fenceline.model.verdict import Outage, Phase
 

@@ -7,7 +7,6 @@ from dataclasses import dataclass, replace
 from itertools import pairwise
 
 from fenceline.core.clock import SECOND
-from fenceline.judge.timeline.events import Arp, ConsideredFenced, DeviceReply, Listen, ResourceAction, Unclean, View
 from fenceline.judge.timeline.fencings import cut_requests, fencing_events
 from fenceline.judge.timeline.history import History, first
 from fenceline.judge.timeline.intervals import Edge, Ended, Key, Span, to_ns
@@ -17,7 +16,17 @@ from fenceline.judge.timeline.ownership import interruptions_during, ownership_i
 from fenceline.judge.timeline.resource_actions import resource_actions, resource_names
 from fenceline.judge.timeline.resources import resource_keys
 from fenceline.judge.timeline.views import views_during
-from fenceline.model.event import Event
+from fenceline.model.event import (
+    Arp,
+    ConsideredFenced,
+    DeviceReply,
+    Event,
+    Listen,
+    ResourceAction,
+    Resumed,
+    Unclean,
+    View,
+)
 from fenceline.model.verdict import Outage, Phase
 
 PHASES = ("detect", "quorum", "stop", "fence", "decide", "storage", "vip", "service", "first reply")
@@ -74,7 +83,7 @@ class Failover:
         """Yield each node that acquired the whole service and lost it again within the outage, and when it had it."""
         for before, after in pairwise(interruptions_during(self.history, self.name, self._span)):
             for owned in ownership_intervals(self.history, self.name, after.old_owner):
-                was_paused = owned.start.event is not None and owned.start.event.kind == "power.resumed"
+                was_paused = isinstance(owned.start.event, Resumed)
                 if owned.start.latest_ns == before.span.end_ns and not was_paused:
                     yield owned.node, owned.start
 
@@ -138,7 +147,7 @@ class Failover:
         span = Span(since.latest_ns, until.latest_ns + until.error_ns)
         for event in self.history.decisions:
             is_end = event.kind == "operation.end" and event.t_ns in span
-            if is_end and tuple(map(event.data.get, ("action", "resource", "on"))) in stops:
+            if is_end and (event.action, event.resource, event.on) in stops:
                 yield _earliest([Edge.of(event), until])
 
     def _may_include(self, edge: Edge) -> bool:
@@ -190,7 +199,7 @@ class Failover:
         span = Span(self._span.start_ns, fenced.latest_ns)
         for event in self.history.decisions:
             is_end = event.kind == "operation.end" and event.t_ns in span
-            if is_end and (event.data.get("action"), event.data.get("resource")) == ("start", self.old_owner):
+            if is_end and (event.action, event.resource) == ("start", self.old_owner):
                 yield Edge.of(event)
 
     def _fencing_steps(self, waiting: Span) -> Iterator[Edge | None]:

@@ -6,14 +6,13 @@ from collections.abc import Iterator
 from dataclasses import replace
 from itertools import combinations, product
 
-from fenceline.judge.timeline.events import Power, View
 from fenceline.judge.timeline.fault_records import fault_records, faults_during
 from fenceline.judge.timeline.history import History, first
 from fenceline.judge.timeline.intervals import NEVER, Edge, Ended, Interval, Span, by_start, to_ns
 from fenceline.judge.timeline.node_states import QUORUM
 from fenceline.judge.timeline.remote_nodes import connection_holder
 from fenceline.judge.timeline.resources import all_resource_keys
-from fenceline.model.event import Event
+from fenceline.model.event import Event, Power, View
 from fenceline.model.impact import Impact
 from fenceline.model.survivability import has_quorum
 

@@ -9,10 +9,10 @@ from __future__ import annotations
 from dataclasses import replace
 from itertools import groupby, pairwise
 
-from fenceline.judge.timeline.events import ReadBack, Request
 from fenceline.judge.timeline.history import History, first
 from fenceline.judge.timeline.intervals import Span
 from fenceline.judge.timeline.requests import WRITES
+from fenceline.model.event import ReadBack, Request
 
 
 def writes_to(history: History, service: str) -> list[Request]:

@@ -6,23 +6,24 @@ from dataclasses import dataclass
 from typing import Any
 
 from fenceline.core.clock import SECOND
-from fenceline.judge.timeline.events import (
+from fenceline.judge.timeline.fault_records import fault_records
+from fenceline.judge.timeline.history import History
+from fenceline.judge.timeline.intervals import Span
+from fenceline.model.event import (
     AgentStart,
     Drbd,
+    Event,
+    FaultHealed,
     FaultStage,
-    FinalWait,
     HealthCheck,
     ManualStep,
     NodeEvent,
     Paused,
-    PowerOff,
+    PoweredOff,
+    Recovery,
     Resumed,
     View,
 )
-from fenceline.judge.timeline.fault_records import fault_records
-from fenceline.judge.timeline.history import History
-from fenceline.judge.timeline.intervals import Span
-from fenceline.model.event import Event
 from fenceline.model.survivability import partition_victims
 
 _KINDS = ("fault.injected", "fault.healed", "quorum", "agent.start", "drbd.disk", "drbd.connection")
@@ -49,7 +50,7 @@ def redundancy(history: History) -> dict[str, Any] | None:
     is_restored = losses[-1].restored_ns is not None and not history.of(ManualStep)
     loss = max(losses, key=lambda loss: loss.possible.seconds) if is_restored else longest_seen
     span = loss.possible if is_restored else loss.seen
-    healings = history.of(FaultStage, during=span, kind="fault.healed")
+    healings = history.of(FaultHealed, during=span)
     return {
         "lost_s": (span.start_ns - history.start_ns) / SECOND,
         "restored_s": (span.end_ns - history.start_ns) / SECOND if is_restored else None,
@@ -85,7 +86,7 @@ def _losses(history: History) -> list[_Loss]:
     tracker, period = _RedundancyTracker(history), Span(history.ready_ns, history.end_ns)
     losses: list[_Loss] = []
     is_degraded = is_recovering = False
-    for event in history.events_of(*_KINDS, *_POWER_KINDS, "health", "whole"):
+    for event in history.events_of(*_KINDS, *_POWER_KINDS, "health", "recovery"):
         if event.t_ns not in period:
             continue
         was_degraded, is_degraded = is_degraded, tracker.is_degraded_after(event)
@@ -105,7 +106,7 @@ def _losses(history: History) -> list[_Loss]:
 
 
 def _shows_health(event: Event) -> bool:
-    if isinstance(event, FinalWait):  # older logs have no other health checks
+    if isinstance(event, Recovery):
         return not (event.problems or event.skipped)
     return isinstance(event, HealthCheck) and not event.problems
 
@@ -135,7 +136,7 @@ class _RedundancyTracker:
 
     def _apply(self, event: NodeEvent) -> None:
         match event:
-            case PowerOff():  # it stays down until it is a member again
+            case PoweredOff():  # it stays down until it is a member again
                 self._missing = {entry for entry in self._missing if entry[0] != event.node} | {(event.node, "power")}
             case Paused() | Resumed():
                 self._set(event.node, "power", isinstance(event, Paused))

@@ -6,9 +6,9 @@ from collections import defaultdict
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass
 
-from fenceline.judge.timeline.events import RegisterOperation
 from fenceline.judge.timeline.history import History, once_per_run
 from fenceline.judge.timeline.intervals import FOREVER
+from fenceline.model.event import RegisterOperation
 from fenceline.model.guarantees import Guarantees, ReadGuarantees
 
 READ, WRITE = "read", "write"

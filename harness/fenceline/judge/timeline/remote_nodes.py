@@ -5,11 +5,11 @@ A remote node that some members cannot reach stays healthy as long as the member
 
 from __future__ import annotations
 
-from fenceline.judge.timeline.events import AgentStart, FaultBegin, Paused, PowerOff, Status, View
 from fenceline.judge.timeline.fencings import fencing_events
 from fenceline.judge.timeline.history import History
 from fenceline.judge.timeline.intervals import Span, to_ns
 from fenceline.judge.timeline.resources import all_resource_keys
+from fenceline.model.event import AgentStart, FaultBegin, Paused, PoweredOff, Status, View
 from fenceline.model.impact import Impact
 
 
@@ -32,7 +32,7 @@ def stayed_connected(history: History, remote: str, impact: Impact, span: Span) 
         return False
     earlier_faults, held = history.of(FaultBegin, during=Span(end_ns=span.start_ns - 1)), Span(since_ns, span.end_ns)
     was_unavailable = any(holder in fault.impact.unavailable for fault in earlier_faults)
-    has_stopped = any(history.of(cls, holder, held) for cls in (PowerOff, Paused))
+    has_stopped = any(history.of(cls, holder, held) for cls in (PoweredOff, Paused))
     has_left = any(holder not in view.members for view in history.of(View, holder, held))
     return not (was_unavailable or has_stopped or has_left)
 

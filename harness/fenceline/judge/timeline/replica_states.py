@@ -9,8 +9,8 @@ from __future__ import annotations
 from dataclasses import dataclass, field
 
 from fenceline.core.clock import SECOND
-from fenceline.judge.timeline.events import Drbd
 from fenceline.model import common_impacts
+from fenceline.model.event import Drbd
 from fenceline.model.impact import Impact
 from fenceline.model.topology import Topology
 

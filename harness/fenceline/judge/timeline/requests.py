@@ -8,9 +8,9 @@ from dataclasses import dataclass
 from itertools import pairwise
 
 from fenceline.core.clock import SECOND
-from fenceline.judge.timeline.events import Request
 from fenceline.judge.timeline.history import History, once_per_run
 from fenceline.judge.timeline.intervals import Span
+from fenceline.model.event import Request
 
 #: The event kinds for probes on the service network, for probes from behind a router, and for writes.
 DIRECT, ROUTED, WRITES = "reply", "reply.routed", "append"

@@ -4,10 +4,10 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 
-from fenceline.judge.timeline.events import ResourceAction
 from fenceline.judge.timeline.history import History
 from fenceline.judge.timeline.intervals import Edge, Key, Span, to_ns
 from fenceline.judge.timeline.resources import resource_key
+from fenceline.model.event import ResourceAction
 from fenceline.model.topology import Topology
 
 

@@ -9,10 +9,9 @@ from __future__ import annotations
 from collections.abc import Iterable
 from dataclasses import replace
 
-from fenceline.judge.timeline.events import DiskWrite, ScsiKey
 from fenceline.judge.timeline.history import History, once_per_run
 from fenceline.judge.timeline.intervals import FOREVER, NEVER, Edge, Ended, Interval, Key, by_start
-from fenceline.model.event import Event
+from fenceline.model.event import DiskWrite, Event, ScsiKey
 from fenceline.model.topology import Topology
 
 
@@ -38,7 +37,7 @@ def locked_out_nodes(events: Iterable[Event]) -> dict[str, int]:
     itself.
     """
     last = {str(event.node): event for event in events if event.kind in ("scsi.key", "power.on", "power.off")}
-    return {node: event.t_ns for node, event in last.items() if event.kind == "scsi.key" and not event.data["writes"]}
+    return {node: event.t_ns for node, event in last.items() if isinstance(event, ScsiKey) and not event.writes}
 
 
 def is_refused(history: History, write: DiskWrite) -> bool:

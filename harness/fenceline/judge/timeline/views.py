@@ -6,10 +6,10 @@ from collections.abc import Iterator, Mapping
 from dataclasses import replace
 from itertools import takewhile
 
-from fenceline.judge.timeline.events import AgentStart, PowerOff, View
 from fenceline.judge.timeline.history import History, first_ns
 from fenceline.judge.timeline.intervals import FOREVER, Span, to_ns
 from fenceline.judge.timeline.node_states import ON
+from fenceline.model.event import AgentStart, PoweredOff, View
 from fenceline.model.impact import Impact
 
 
@@ -24,14 +24,14 @@ def current_views(history: History, ns: int) -> dict[str, View]:
     views = {}
     for node in history.topology.cluster_nodes:
         view = history.last(View, node, ns)
-        if view and history.power_at(node, ns) == ON and not history.of(PowerOff, node, Span(view.t_ns, ns)):
+        if view and history.power_at(node, ns) == ON and not history.of(PoweredOff, node, Span(view.t_ns, ns)):
             views[node] = view
     return views
 
 
 def _views_since_start(history: History, node: str, ns: int, since_ns: int = 0) -> Iterator[View]:
     """Yield the views of ``node`` from ``ns`` back to the start of its stack, or to ``since_ns`` if that is later."""
-    off = history.last(PowerOff, node, ns)
+    off = history.last(PoweredOff, node, ns)
     views = reversed(views_during(history, node, Span(since_ns, ns)))
     return takewhile(lambda view: view.members and (off is None or view.t_ns > off.t_ns), views)
 

@@ -3,9 +3,10 @@
 from __future__ import annotations
 
 import math
+from collections.abc import Sequence
 
 from fenceline.core.clock import SECOND
-from fenceline.model.event import Event
+from fenceline.model.event import Append, Event, Reply, Request
 from fenceline.report.drawing import palette
 from fenceline.report.drawing.frame import LEFT, RIGHT_EDGE, Frame
 from fenceline.report.drawing.lanes import answering_spans, request_time_ns
@@ -21,12 +22,12 @@ def draw_client(frame: Frame, events: list[Event], service: str, lost: list[Even
     replies = [
         event
         for event in events
-        if event.kind == "reply" and event.data.get("service") == service and frame.shows(request_time_ns(event))
+        if isinstance(event, Reply) and event.service == service and frame.shows(request_time_ns(event))
     ]
     frame.separator()
     frame.canvas.text(12, frame.y + 12, "client", 12, bold=True)
-    good = [reply for reply in replies if reply.data.get("ok")]
-    failed = [reply for reply in replies if not reply.data.get("ok")]
+    good = [reply for reply in replies if reply.ok]
+    failed = [reply for reply in replies if not reply.ok]
     # The tick heights differ so that they are distinct in greyscale.
     _draw_ticks(frame, good, f"{service} ok", palette.GOOD_REPLY, 7)
     _draw_ticks(frame, failed, "failed", palette.FAILED_REPLY, 13)
@@ -39,7 +40,7 @@ def draw_client(frame: Frame, events: list[Event], service: str, lost: list[Even
     _draw_latency(frame, good)
 
 
-def _draw_ticks(frame: Frame, replies: list[Event], name: str, colour: str, height: int) -> None:
+def _draw_ticks(frame: Frame, replies: Sequence[Request], name: str, colour: str, height: int) -> None:
     """Draw a tick for each reply. Replies on the same pixel share one tick."""
     frame.lane_name(name)
     times = [request_time_ns(reply) for reply in replies]
@@ -61,14 +62,12 @@ def _draw_appends(frame: Frame, events: list[Event], service: str) -> None:
     appends = [
         event
         for event in events
-        if event.kind == "append" and event.data.get("service") == service and frame.shows(request_time_ns(event))
+        if isinstance(event, Append) and event.service == service and frame.shows(request_time_ns(event))
     ]
     if not appends:
         return
-    _draw_ticks(frame, [append for append in appends if append.data.get("ok")], "record acked", palette.GOOD_REPLY, 7)
-    _draw_ticks(
-        frame, [append for append in appends if not append.data.get("ok")], "not acked", palette.FAILED_REPLY, 13
-    )
+    _draw_ticks(frame, [append for append in appends if append.ok], "record acked", palette.GOOD_REPLY, 7)
+    _draw_ticks(frame, [append for append in appends if not append.ok], "not acked", palette.FAILED_REPLY, 13)
 
 
 def _draw_answering_node(frame: Frame, events: list[Event], service: str) -> None:
@@ -87,13 +86,12 @@ def _draw_answering_node(frame: Frame, events: list[Event], service: str) -> Non
     frame.end_lane(18)
 
 
-def latency_ms(reply: Event) -> float | None:
-    """Return how many milliseconds the client waited for ``reply``, or None if the event does not say."""
-    sent = reply.data.get("sent_ns")
-    return None if sent is None else (reply.t_ns - int(sent)) / 1e6
+def latency_ms(reply: Request) -> float:
+    """Return how many milliseconds the client waited for ``reply``."""
+    return (reply.t_ns - reply.sent_ns) / 1e6
 
 
-def _draw_latency(frame: Frame, replies: list[Event]) -> None:
+def _draw_latency(frame: Frame, replies: Sequence[Request]) -> None:
     """Draw the slowest good reply of each pixel, on a logarithmic scale that shows both 2 ms and 2 s."""
     top, bottom = frame.y + 3, frame.y + LATENCY_HEIGHT - 3
 
@@ -109,10 +107,8 @@ def _draw_latency(frame: Frame, replies: list[Event]) -> None:
         frame.canvas.text(LEFT - 5, height(ms) + 3, label, 8.5, anchor="end", fill=palette.MUTED)
     slowest: dict[int, tuple[float, int]] = {}
     for reply in replies:
-        reply_ms = latency_ms(reply)
-        if reply_ms is not None:
-            column = round(frame.x(reply.t_ns))
-            slowest[column] = (max(reply_ms, slowest.get(column, (0.0, 0))[0]), reply.t_ns)
+        column = round(frame.x(reply.t_ns))
+        slowest[column] = (max(latency_ms(reply), slowest.get(column, (0.0, 0))[0]), reply.t_ns)
     path, last_ns = "", None
     for column in sorted(slowest):
         ms, t_ns = slowest[column]

@@ -12,14 +12,26 @@ from itertools import groupby, pairwise, permutations
 
 from fenceline.core.clock import SECOND
 from fenceline.judge.timeline import intervals
-from fenceline.judge.timeline.events import Drbd, LinkChange, PowerOff, View
 from fenceline.judge.timeline.fault_records import fault_records
 from fenceline.judge.timeline.history import History
 from fenceline.judge.timeline.intervals import FOREVER, Key
 from fenceline.judge.timeline.node_states import ON, POWER, QUORUM
 from fenceline.judge.timeline.records import lost_records
 from fenceline.judge.timeline.resources import addresses, all_resource_keys, exclusive_mounts
-from fenceline.model.event import Event
+from fenceline.model.event import (
+    Address,
+    ArpSeen,
+    DiskWrite,
+    Drbd,
+    DrbdRole,
+    Event,
+    LinkChange,
+    PoweredOff,
+    Reply,
+    Request,
+    ScenarioBegin,
+    View,
+)
 from fenceline.model.topology import Topology
 from fenceline.model.verdict import CheckResult, Judgement, Outage, Phase
 
@@ -99,9 +111,9 @@ def window_of(events: Sequence[Event], judgement: Judgement) -> Window:
     return Window(zero, start, shown_end, end)
 
 
-def scenario_of(events: Iterable[Event]) -> dict[str, object]:
-    """Return the data of the ``scenario.begin`` event (name, feature, tags, seed), or an empty dict."""
-    return next((event.data for event in events if event.kind == "scenario.begin"), {})
+def scenario_of(events: Iterable[Event]) -> ScenarioBegin:
+    """Return the event that begins the scenario, or an empty one."""
+    return next((event for event in events if isinstance(event, ScenarioBegin)), ScenarioBegin())
 
 
 def phase_times(outage: Outage) -> Iterator[tuple[Phase, int, int]]:
@@ -132,7 +144,7 @@ def power_spans(history: History, node: str) -> list[Span]:
     spans = []
     for held in history.held(POWER, node):
         state, event = str(held.value), held.start.event
-        why = f" ({event.why})" if isinstance(event, PowerOff) and event.why else ""
+        why = f" ({event.why})" if isinstance(event, PoweredOff) and event.why else ""
         spans += _shown(history, held.span, state, "" if state == ON else state + why)
     return spans
 
@@ -164,15 +176,15 @@ def quorum_spans(history: History, node: str) -> list[Span]:
 
 def resource_spans(history: History, node: str, key: Key) -> list[Span]:
     """Return the "yes" spans in which ``node`` held a resource. ARP stands in for an address that no agent reported."""
-    if key[0] == "address" and not any(event.data.get("ip") == key[1] for event in history.events_of("address")):
-        packets = (event for event in history.events_of("arp") if event.data.get("ip") == key[1])
+    if key[0] == "address" and not any(event.ip == key[1] for event in history.of(Address)):
+        packets = (event for event in history.of(ArpSeen) if event.ip == key[1])
         return _labelled(history, ((event.t_ns, "yes" if event.node == node else "", "") for event in packets))
     return [span for held in history.held(key, node) for span in _shown(history, held.span, "yes")]
 
 
 def replicas(history: History) -> list[str]:
     """Return the DRBD resources in the log."""
-    return list(dict.fromkeys(event.resource for event in history.of(Drbd, kind="drbd.role")))
+    return list(dict.fromkeys(event.resource for event in history.of(DrbdRole)))
 
 
 def drbd_spans(history: History, node: str, resource: str) -> list[Span]:
@@ -201,9 +213,9 @@ def write_spans(events: Sequence[Event], node: str, lun: object) -> list[Span]:
     spans: list[Span] = []
     count = 0
     for event in events:
-        if event.kind != "write" or event.node != node or event.data.get("lun") != lun:
+        if not isinstance(event, DiskWrite) or event.node != node or event.lun != lun:
             continue
-        start, number = event.t_ns - event.late_ns, int(event.data.get("count", 1))
+        start, number = event.t_ns - event.late_ns, event.count
         if spans and start - spans[-1].end_ns <= WRITES_APART_S * SECOND:
             start, count = spans.pop().start_ns, count + number
         else:
@@ -212,10 +224,9 @@ def write_spans(events: Sequence[Event], node: str, lun: object) -> list[Span]:
     return spans
 
 
-def request_time_ns(request: Event) -> int:
+def request_time_ns(request: Request) -> int:
     """Return where a request is drawn: a good one when its reply arrived, and a failed one when it was sent."""
-    sent_ns = request.data.get("sent_ns")
-    return request.t_ns if request.data.get("ok") or not isinstance(sent_ns, int) else sent_ns
+    return request.t_ns if request.ok else request.sent_ns
 
 
 def answering_spans(events: Sequence[Event], service: str) -> list[Span]:
@@ -223,11 +234,11 @@ def answering_spans(events: Sequence[Event], service: str) -> list[Span]:
 
     A span ends with the node's last reply before a failed request, a silence or a reply from another node.
     """
-    replies = (event for event in events if event.kind == "reply" and event.data.get("service") == service)
+    replies = (event for event in events if isinstance(event, Reply) and event.service == service)
     spans: list[Span] = []
     previous = None
     for reply in sorted(replies, key=request_time_ns):
-        sender = str(reply.data.get("from") or "?") if reply.data.get("ok") else None
+        sender = str(reply.sender or "?") if reply.ok else None
         if sender is not None:
             is_continued = sender == previous and reply.t_ns - spans[-1].end_ns <= SECOND
             spans.append(Span(spans.pop().start_ns if is_continued else reply.t_ns, reply.t_ns, sender, sender))
@@ -266,7 +277,7 @@ def fault_spans(history: History) -> list[FaultSpan]:
     return [
         FaultSpan(
             record.begin.fault,
-            record.begin.targets,
+            tuple(record.begin.targets),
             record.span.start_ns,
             history.logged(record.span).end_ns,
             record.span.end_ns < FOREVER,
@@ -278,7 +289,7 @@ def fault_spans(history: History) -> list[FaultSpan]:
 
 def services_in_log(events: Iterable[Event], topology: Topology) -> list[str]:
     """Return the services that get a client lane: those of the topology, then any others with replies in the log."""
-    seen = [str(event.data.get("service")) for event in events if event.kind == "reply"]
+    seen = [str(event.service) for event in events if isinstance(event, Reply)]
     return list(dict.fromkeys([*topology.services, *seen]))
 
 

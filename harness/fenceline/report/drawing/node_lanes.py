@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 
 from fenceline.judge.timeline.history import History
-from fenceline.model.event import Event
+from fenceline.model.event import ArpSeen, DeviceReply, DeviceRequest, DiskWrite, Event
 from fenceline.report.drawing import lanes, palette
 from fenceline.report.drawing.frame import Frame
 from fenceline.report.drawing.svg import text_width
@@ -48,7 +48,7 @@ def draw_node(
 
 def _draw_writes(frame: Frame, events: Sequence[Event], node: str) -> None:
     """Draw one lane for each disk that was written to, with bars while ``node`` wrote to it."""
-    for lun in dict.fromkeys(event.data.get("lun") for event in events if event.kind == "write"):
+    for lun in dict.fromkeys(event.lun for event in events if isinstance(event, DiskWrite)):
         _draw_bars(frame, f"writes {lun}", "write", lanes.write_spans(events, node, lun))
 
 
@@ -92,7 +92,7 @@ def _label_on_hatch(frame: Frame, x: float, width: float, text: str) -> None:
 def _draw_gratuitous_arps(frame: Frame, events: Sequence[Event], node: str, ip: object) -> None:
     """Draw a triangle for each gratuitous ARP, at the lower edge of the previous lane."""
     for event in events:
-        is_announcement = event.kind == "arp" and event.data.get("ip") == ip and event.data.get("how") == "gratuitous"
+        is_announcement = isinstance(event, ArpSeen) and event.ip == ip and event.how == "gratuitous"
         if is_announcement and event.node == node and frame.shows(event.t_ns):
             x, base = frame.x(event.t_ns), frame.y
             frame.canvas.path(
@@ -108,9 +108,9 @@ def _draw_fencing(frame: Frame, events: Sequence[Event], node: str) -> None:
     marks = [
         event
         for event in events
-        if event.kind in ("bmc.request", "bmc.done")
+        if isinstance(event, DeviceRequest | DeviceReply)
         and event.node == node
-        and event.data.get("action") != "status"
+        and event.action != "status"
         and frame.shows(event.t_ns)
     ]
     if not marks:
@@ -120,15 +120,15 @@ def _draw_fencing(frame: Frame, events: Sequence[Event], node: str) -> None:
         frame.reserve_mark(frame.x(event.t_ns))
     for event in marks:
         x, y = frame.x(event.t_ns), frame.y + 8.5
-        action, when = str(event.data.get("action")), f"{frame.window.seconds(event.t_ns):.2f} s"
-        if event.kind == "bmc.request":
+        action, when = event.action, f"{frame.window.seconds(event.t_ns):.2f} s"
+        if isinstance(event, DeviceRequest):
             frame.canvas.path(
                 f"M{x:.1f} {y - 5:.1f}l5 5l-5 5l-5 -5z",
                 fill="#ffffff",
                 stroke=palette.INK,
-                tip=f"{action} requested at {when} by {event.data.get('from', '?')}",
+                tip=f"{action} requested at {when} by {event.sender}",
             )
-        elif event.data.get("ok"):
+        elif event.ok:
             frame.canvas.path(
                 f"M{x:.1f} {y - 5:.1f}l5 5l-5 5l-5 -5z",
                 fill=palette.INK,
@@ -142,7 +142,7 @@ def _draw_fencing(frame: Frame, events: Sequence[Event], node: str) -> None:
                 stroke=palette.FLAG,
                 stroke_width=2,
                 fill="none",
-                tip=f"{action} failed at {when}: {event.data.get('error', '')}",
+                tip=f"{action} failed at {when}: {event.error}",
             )
             frame.mark_label(x, f"{action} FAILED {when}", FENCE_LABEL_ROWS, colour=palette.FLAG, bold=True)
     frame.end_lane(LANE_HEIGHT_PX + 1)

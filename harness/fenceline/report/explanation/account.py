@@ -46,7 +46,7 @@ def explain(run: RunRecord) -> Account:
     links = [link for record in failure.faults for link in _fault_links(record, span)]
     links += _shortened(run, links_during(run, span), failure.start_ns)
     links += [
-        Link(line.t_ns, LOG, f"New in the log of {line.node}", f"{line.node} {line.source}: {line.data['line']}")
+        Link(line.t_ns, LOG, f"New in the log of {line.node}", f"{line.node} {line.source}: {line.line}")
         for line in failure.new_lines.ranked(span, terms=failure.service_terms)[:MAX_LOG_LINES]
         if violated
     ]

@@ -5,11 +5,11 @@ from __future__ import annotations
 from collections.abc import Iterable
 from dataclasses import dataclass
 
-from fenceline.judge.timeline.events import View
 from fenceline.judge.timeline.history import first, first_ns
 from fenceline.judge.timeline.intervals import Span
 from fenceline.judge.timeline.membership import member_losses
 from fenceline.judge.timeline.node_states import OFF, ON
+from fenceline.model.event import View
 from fenceline.report.explanation.failure import Failure
 
 
@@ -88,7 +88,7 @@ class Diagnosis:
         """Return a node that fell silent, and the time from the start of the outage until a survivor dropped it."""
         failure, outage = self.failure, self.failure.outage
         losses = [(loss.seen.t_ns, loss.lost) for loss in member_losses(self.history)]
-        losses += [(event.t_ns, str(event.data.get("member"))) for event in failure.decisions("member.lost")]
+        losses += [(event.t_ns, event.member) for event in failure.decisions("member.lost")]
         for record in reversed(failure.faults):
             senders = {sender for _, sender, _ in record.impact.dead_links}
             silent = (record.impact.lost | senders).intersection(self.topology.service_nodes)

@@ -11,12 +11,11 @@ from functools import cached_property
 from fenceline.core.clock import SECOND
 from fenceline.judge.registry import INVARIANTS
 from fenceline.judge.timeline.causes import COMMAND, causes_of
-from fenceline.judge.timeline.events import Step
 from fenceline.judge.timeline.fault_records import FaultRecord, fault_records
 from fenceline.judge.timeline.history import History, first, first_ns
 from fenceline.judge.timeline.intervals import IntervalSet, Span
 from fenceline.judge.timeline.resources import ownership_keys
-from fenceline.model.event import Event
+from fenceline.model.event import Decision, Healing, LoggedLine, Ready, Step
 from fenceline.model.verdict import CheckResult, Harm, Incident, Problem
 from fenceline.report.explanation.new_lines import NewLines
 from fenceline.report.explanation.node_settings import NodeSettings
@@ -54,7 +53,7 @@ class Failure:
     def service(self) -> str:
         """The service that was harmed. If the check names none, the service of the scenario."""
         names = [self.incident and self.incident.service, self.problem.service]
-        names += [str(event.data.get("service")) for event in self.history.events_of("ready")]
+        names += [str(event.service) for event in self.history.of(Ready)]
         services = self.history.topology.services
         return next((name for name in (*names, *services) if name and name in services), "")
 
@@ -126,14 +125,14 @@ class Failure:
         """The log lines that the healthy part of the run did not have."""
         return NewLines(self.run, min(self.history.first_fault_ns, self.span.start_ns))
 
-    def decisions(self, kind: str, span: Span | None = None) -> list[Event]:
+    def decisions(self, kind: str, span: Span | None = None) -> list[Decision]:
         """Return the stack's decisions of ``kind`` during ``span``, by default during the whole failure."""
         return [event for event in self.run.decisions if event.kind == kind and event.t_ns in (span or self.span)]
 
-    def logged(self, pattern: str, node: str | None = None, span: Span | None = None) -> list[Event]:
+    def logged(self, pattern: str, node: str | None = None, span: Span | None = None) -> list[LoggedLine]:
         """Return the lines of ``node``, or of any node, in which the regular expression ``pattern`` occurs."""
         lines = (line for line in self.run.lines if line.t_ns in (span or self.span) and node in (None, line.node))
-        return [line for line in lines if re.search(pattern, line.data["line"])]
+        return [line for line in lines if re.search(pattern, line.line)]
 
     def complaint(self, span: Span, node: str | None, terms: Collection[str] = ()) -> str:
         """Return a clause that quotes the most telling new line (see ``NewLines.ranked``), or ""."""
@@ -167,11 +166,11 @@ def shortened(text: str) -> str:
     return textwrap.shorten(text, _MAX_QUOTE_LENGTH, placeholder=" ...")
 
 
-def cited(line: Event | None) -> str:
+def cited(line: LoggedLine | None) -> str:
     """Return a clause such as '; nginx on rs-02 logged "..."' for a log ``line``, or "" for None."""
     if line is None:
         return ""
-    return f'; {line.source} on {line.node} logged "{shortened(line.data["line"].partition(" | ")[0])}"'
+    return f'; {line.source} on {line.node} logged "{shortened(line.line.partition(" | ")[0])}"'
 
 
 def failure_of(run: RunRecord) -> Failure | None:
@@ -186,10 +185,10 @@ def failure_of(run: RunRecord) -> Failure | None:
     at_ns = result.at_ns or history.end_ns
     problem = first(result.problems) or Problem(at_ns, at_ns, result.reason)
     if harm is Harm.DOWNTIME and (incident := _incident_of(run, result, problem)):
-        healing_ns = first_ns(event for event in history.events_of("healing") if event.t_ns > incident.start_ns)
+        healing_ns = first_ns(event for event in history.of(Healing) if event.t_ns > incident.start_ns)
         return Failure(run, harm, problem, min(history.span_of(incident).end_ns, healing_ns), incident)
     if harm is Harm.NO_FENCING and result.check in INVARIANTS:  # dated by the loss of the node
-        return Failure(run, harm, problem, max(at_ns, min(first_ns(history.events_of("healing")), history.end_ns)))
+        return Failure(run, harm, problem, max(at_ns, min(first_ns(history.of(Healing)), history.end_ns)))
     # A lost write is dated by its acknowledgement, but was lost at some time before the client read it back.
     is_safety = result.check in INVARIANTS and INVARIANTS[result.check].safety
     evidence = (entry for entry in result.evidence if entry["source"] == "client" or not is_safety)

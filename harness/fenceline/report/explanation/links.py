@@ -14,7 +14,20 @@ from fenceline.judge.timeline.membership import member_losses
 from fenceline.judge.timeline.node_states import OFF
 from fenceline.judge.timeline.resource_actions import resource_names
 from fenceline.judge.timeline.resources import addresses, exclusive_mounts
-from fenceline.model.event import Event, is_fencing
+from fenceline.model.event import (
+    Decision,
+    DeviceReply,
+    DrbdConnection,
+    DrbdDisk,
+    DrbdHandler,
+    DrbdRole,
+    Event,
+    PoweredOn,
+    ScsiKey,
+    View,
+    is_baseline,
+    is_fencing,
+)
 from fenceline.report.merged_log import filled
 from fenceline.report.run_record import RunRecord
 
@@ -64,7 +77,7 @@ _SENTENCES = {
 def links_during(run: RunRecord, span: Span) -> list[Link]:
     """Return a link for everything that the cluster detected, decided and did during ``span``, in no order."""
     decisions = [event for event in run.decisions if event.t_ns in span]
-    events = [event for event in run.history.events if event.t_ns in span and not event.data.get("baseline")]
+    events = [event for event in run.history.events if event.t_ns in span and not is_baseline(event)]
     return [
         *_membership(run, span, decisions),
         *(_logged(event, *_SENTENCES[event.kind]) for event in decisions if event.kind in _SENTENCES),
@@ -74,7 +87,7 @@ def links_during(run: RunRecord, span: Span) -> list[Link]:
             for event in run.decisions
             if event.kind == "config.changed" and run.history.ready_ns <= event.t_ns <= span.end_ns
         ),
-        *(Link(event.t_ns, ACTION, f"{event.node} booted") for event in events if event.kind == "power.on"),
+        *(Link(event.t_ns, ACTION, f"{event.node} booted") for event in events if isinstance(event, PoweredOn)),
         *_transitions(run, decisions),
         *_operations(run, span, decisions),
         *_fencings(run, span, decisions, events),
@@ -83,24 +96,24 @@ def links_during(run: RunRecord, span: Span) -> list[Link]:
     ]
 
 
-def has_succeeded(end: Event) -> bool:
+def has_succeeded(end: Decision) -> bool:
     """Return whether the ``end`` of an operation or a fencing reports success. A probe may find nothing running."""
-    result = str(end.data.get("result", ""))
-    return bool(_SUCCESS.match(result)) or (end.data.get("action") == "probe" and result.startswith("not running"))
+    result = end.result
+    return bool(_SUCCESS.match(result)) or (end.action == "probe" and result.startswith("not running"))
 
 
-def timed_decisions(run: RunRecord, subject: str) -> Iterator[tuple[Span, Event]]:
+def timed_decisions(run: RunRecord, subject: str) -> Iterator[tuple[Span, Decision]]:
     """Yield the span and the last event of each "operation", "transition" or "fencing".
 
     If the log has no end, the last event is the beginning. The span then lasts until the node began the next of the
     same kind for the same resource or target, until it went off, or to the end of the log.
     """
     ends = [event for event in run.decisions if event.kind == f"{subject}.end"]
-    spans = [Span(end.t_ns - round(float(end.data.get("seconds", 0)) * SECOND), end.t_ns) for end in ends]
+    spans = [Span(end.t_ns - round((end.seconds or 0) * SECOND), end.t_ns) for end in ends]
     yield from zip(spans, ends, strict=True)
 
-    def key(event: Event) -> tuple[object, ...]:
-        return event.node, str(event.data.get("resource")), str(event.data.get("target"))
+    def key(event: Decision) -> tuple[object, ...]:
+        return event.node, event.resource, event.target
 
     ended: dict[tuple[object, ...], list[int]] = defaultdict(list)
     for span, end in zip(spans, ends, strict=True):
@@ -122,25 +135,25 @@ def _line_of(event: Event | None) -> str:
     return filled("{node} {program}: {line}", event) if event else ""
 
 
-def _membership(run: RunRecord, span: Span, decisions: list[Event]) -> Iterator[Link]:
+def _membership(run: RunRecord, span: Span, decisions: list[Decision]) -> Iterator[Link]:
     logged = [event for event in decisions if event.kind == "member.lost"]
     yield from (_logged(event, DETECTION, Weight.ESSENTIAL, "{node} lost {member}") for event in logged)
-    named = {(event.node, str(event.data.get("member"))) for event in logged}
+    named = {(event.node, event.member) for event in logged}
     for loss in member_losses(run.history):
         if loss.seen.t_ns in span and (loss.survivor, loss.lost) not in named:
             yield Link(loss.seen.t_ns, DETECTION, f"{loss.survivor} lost {loss.lost}", weight=Weight.ESSENTIAL)
     if run.history.topology.stack.moves_addresses_only:
         return
     for held in run.history.quorate():
-        if held.span.end_ns in span and held.end.event and held.end.event.kind == "quorum":
+        if held.span.end_ns in span and isinstance(held.end.event, View):
             yield Link(held.span.end_ns, DETECTION, f"{held.node} lost quorum")
 
 
-def _transitions(run: RunRecord, decisions: list[Event]) -> Iterator[Link]:
+def _transitions(run: RunRecord, decisions: list[Decision]) -> Iterator[Link]:
     """Yield what each transition planned for the services. Fence devices and other helpers are left out."""
     topology = run.history.topology
     names = resource_names(topology, topology.services)
-    planned: dict[str | None, list[Event]] = defaultdict(list)
+    planned: dict[str | None, list[Decision]] = defaultdict(list)
     last_plans: dict[str | None, str] = {}
     empty = None
     for event in decisions:
@@ -150,7 +163,7 @@ def _transitions(run: RunRecord, decisions: list[Event]) -> Iterator[Link]:
             actions = [
                 action
                 for action in planned.pop(event.node, [])
-                if None in names or str(action.data.get("subject")).partition(":")[0] in names
+                if None in names or action.subject.partition(":")[0] in names
             ]
             plan = _plan_text(actions)
             if not actions:
@@ -163,43 +176,45 @@ def _transitions(run: RunRecord, decisions: list[Event]) -> Iterator[Link]:
         yield _logged(empty, DECISION, Weight.NORMAL, "Transition {id} on {node} planned nothing for the service")
 
 
-def _plan_text(actions: list[Event]) -> str:
+def _plan_text(actions: list[Decision]) -> str:
     subjects: dict[tuple[str, str], list[str]] = defaultdict(list)
     for action in actions:
-        detail = str(action.data.get("detail", "")).replace("( ", "(").replace(" )", ")")
-        subjects[str(action.data.get("action")).lower(), detail].append(str(action.data.get("subject")))
+        detail = action.detail.replace("( ", "(").replace(" )", ")")
+        subjects[action.action.lower(), detail].append(action.subject)
     return "; ".join(f"{verb} {', '.join(names)} {detail}".strip() for (verb, detail), names in subjects.items())
 
 
-def _operations(run: RunRecord, span: Span, decisions: list[Event]) -> Iterator[Link]:
+def _operations(run: RunRecord, span: Span, decisions: list[Decision]) -> Iterator[Link]:
     """Yield the operations that failed, were slow, or did not end."""
     reports_ends = any(event.kind == "transition.begin" for event in run.decisions)  # Heartbeat logs only some
     for during, event in timed_decisions(run, "operation"):
-        name = filled("The {action} of {resource} on ", event) + str(event.data.get("on", event.node))
+        name = filled("The {action} of {resource} on ", event) + str(event.on or event.node)
         if not during.touches(span):
             continue
         if event.kind == "operation.begin":
-            if reports_ends and during.seconds >= SLOW_S and event.data.get("action") != "monitor":
+            if reports_ends and during.seconds >= SLOW_S and event.action != "monitor":
                 text = f"{name} had not ended after {during.seconds:.1f} s"
                 yield Link(during.start_ns, ACTION, text, _line_of(event), Weight.ABNORMAL)
         elif not has_succeeded(event) and event.t_ns in span:
-            stage = DETECTION if event.data.get("action") in ("monitor", "probe") else ACTION
+            stage = DETECTION if event.action in ("monitor", "probe") else ACTION
             yield Link(event.t_ns, stage, name + filled(" failed: {result}", event), _line_of(event), Weight.ABNORMAL)
         elif during.seconds >= SLOW_S and during.start_ns in span:
             yield Link(during.start_ns, ACTION, f"{name} took {during.seconds:.1f} s", _line_of(event))
 
 
-def _fencings(run: RunRecord, span: Span, decisions: list[Event], events: list[Event]) -> Iterator[Link]:
+def _fencings(run: RunRecord, span: Span, decisions: list[Decision], events: list[Event]) -> Iterator[Link]:
     fenced = [event for event in events if is_fencing(event)]
     for event in fenced:
-        how = "lost its SCSI reservation key" if event.kind == "scsi.key" else filled("was powered off ({why})", event)
+        how = (
+            "lost its SCSI reservation key" if isinstance(event, ScsiKey) else filled("was powered off ({why})", event)
+        )
         yield Link(event.t_ns, ACTION, f"{event.node} {how}", weight=Weight.ESSENTIAL)
-    for event in (event for event in events if event.kind == "bmc.done" and not event.data.get("ok")):
+    for event in (event for event in events if isinstance(event, DeviceReply) and not event.ok):
         yield Link(event.t_ns, ACTION, filled("The fence device of {node} failed at `{action}`: {error}", event))
     attempts = [
         (during, event)
         for during, event in timed_decisions(run, "fencing")
-        if during.start_ns in span and event.data.get("action") != "on"  # "on" is an unfencing
+        if during.start_ns in span and event.action != "on"  # "on" is an unfencing
     ]
     for during, event in attempts:
         if event.kind == "fencing.begin":
@@ -208,8 +223,8 @@ def _fencings(run: RunRecord, span: Span, decisions: list[Event], events: list[E
             )
         elif not has_succeeded(event):
             yield _logged(event, ACTION, Weight.ABNORMAL, "The fencing of {target} failed: {result}")
-        elif "seconds" in event.data:  # the other members only repeat the result
-            target = str(event.data.get("target"))
+        elif event.seconds is not None:  # the other members only repeat the result
+            target = event.target
             is_on = run.history.power_at(target, event.t_ns) != OFF
             stayed_on = is_on and not any(stop.node == target and stop.t_ns <= event.t_ns for stop in fenced)
             text = f"The fencing of {{target}} was reported as done after {during.seconds:.1f} s"
@@ -224,7 +239,7 @@ def _fencings(run: RunRecord, span: Span, decisions: list[Event], events: list[E
 
 def _no_fencing(run: RunRecord, t_ns: int) -> Link:
     disabled = next((event for event in run.decisions if event.kind == "fencing.disabled"), None)
-    if disabled and "setting" in disabled.data:
+    if disabled and disabled.setting:
         text = filled("No node was fenced, because {setting} is false", disabled)
     elif disabled or run.history.topology.fencing.method == "none":
         text = "No node was fenced, because the cluster has no fence device"
@@ -235,21 +250,21 @@ def _no_fencing(run: RunRecord, t_ns: int) -> Link:
 
 def _replicas(events: list[Event]) -> Iterator[Link]:
     for event in events:
-        if event.kind == "drbd.connection" and event.data.get("connection") in ("Connecting", "StandAlone"):
+        if isinstance(event, DrbdConnection) and event.connection in ("Connecting", "StandAlone"):
             yield Link(event.t_ns, DETECTION, filled("DRBD {resource} on {node} lost its peer ({connection})", event))
-        elif event.kind == "drbd.disk" and event.data.get("disk") in ("Outdated", "Failed", "Diskless"):
+        elif isinstance(event, DrbdDisk) and event.disk in ("Outdated", "Failed", "Diskless"):
             yield Link(event.t_ns, DETECTION, filled("The disk of DRBD {resource} on {node} is {disk}", event))
-        elif event.kind == "drbd.helper" and event.data.get("status") is not None:
+        elif isinstance(event, DrbdHandler) and event.status is not None:
             yield Link(event.t_ns, DECISION, filled("DRBD's handler {helper} on {node} returned {status}", event))
-        elif event.kind == "drbd.role" and event.data.get("role") == "Primary":
+        elif isinstance(event, DrbdRole) and event.role == "Primary":
             text = filled("{node} promoted DRBD {resource} to Primary", event)
             yield Link(event.t_ns, ACTION, text, weight=Weight.ESSENTIAL)
 
 
-def _acquisitions(run: RunRecord, span: Span, decisions: list[Event]) -> Iterator[Link]:
+def _acquisitions(run: RunRecord, span: Span, decisions: list[Decision]) -> Iterator[Link]:
     """Yield each mount and each address that a node acquired, with the other nodes that still had it."""
     history = run.history
-    starts = [entry for entry in timed_decisions(run, "operation") if entry[1].data.get("action") == "start"]
+    starts = [entry for entry in timed_decisions(run, "operation") if entry[1].action == "start"]
     for key in (*exclusive_mounts(history.topology), *addresses(history.topology)):
         for held in history.held(key):
             t_ns = held.start.latest_ns
@@ -258,13 +273,13 @@ def _acquisitions(run: RunRecord, span: Span, decisions: list[Event]) -> Iterato
             near = (
                 (abs(during.end_ns - t_ns), event)
                 for during, event in starts
-                if event.data.get("on", event.node) == held.node and t_ns in during.widened(0, SECOND // 20)
+                if (event.on or event.node) == held.node and t_ns in during.widened(0, SECOND // 20)
             )
             names = resource_names(history.topology, history.topology.services, key)
-            near_key = [entry for entry in near if None in names or str(entry[1].data.get("resource")) in names]
+            near_key = [entry for entry in near if None in names or entry[1].resource in names]
             start = min(near_key, key=lambda entry: entry[0], default=(0, None))[1]
             text = f"{held.node} {'mounted' if key[0] == 'mount' else 'took the address'} {key[1]}"
-            if start is not None and "transition" in start.data:
+            if start is not None and start.transition:
                 text += filled(" in transition {transition}", start)
             others = [
                 other.node for other in history.held(key) if other.node != held.node and other.span.holds_at(t_ns)

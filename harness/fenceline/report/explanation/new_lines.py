@@ -10,7 +10,7 @@ import re
 from collections.abc import Collection
 
 from fenceline.judge.timeline.intervals import Span
-from fenceline.model.event import Event
+from fenceline.model.event import LoggedLine
 from fenceline.report.run_record import RunRecord
 
 #: Words that give a reason. Most are from strerror(3).
@@ -42,36 +42,36 @@ class NewLines:
         known = {self._pattern(line) for line in run.lines if line.t_ns < healthy_until_ns}
         # A cluster that never was healthy has no such lines, and every kernel complains while it boots.
         known = known or {self._pattern(line) for line in run.lines if line.source == "kernel"}
-        decisions = {str(event.data.get("line")) for event in run.decisions}
+        decisions = {event.line for event in run.decisions}
         self._format = run.history.topology.stack.log_format
         self._lines = [
             line
             for line in run.lines
             if line.t_ns >= healthy_until_ns
             and self._pattern(line) not in known
-            and line.data["line"] not in decisions
+            and line.line not in decisions
             and not _OWN_SOURCES.match(line.source)
         ]
 
-    def _pattern(self, line: Event) -> str:
-        return re.sub(r"\b[0-9a-f]{6,}\b|[\d\W]+", "", self._nodes.sub("", line.data["line"].partition(" | ")[0]))
+    def _pattern(self, line: LoggedLine) -> str:
+        return re.sub(r"\b[0-9a-f]{6,}\b|[\d\W]+", "", self._nodes.sub("", line.line.partition(" | ")[0]))
 
-    def ranked(self, span: Span, node: str | None = None, terms: Collection[str] = ()) -> list[Event]:
+    def ranked(self, span: Span, node: str | None = None, terms: Collection[str] = ()) -> list[LoggedLine]:
         """Return one line of each pattern that ``node``, or any node, logged during ``span``, the most telling first.
 
         ``terms`` are names of the failed component, such as its resource, unit, program or mount point.
         """
-        scored: dict[str, tuple[int, Event]] = {}
+        scored: dict[str, tuple[int, LoggedLine]] = {}
         for line in self._lines:
             if line.t_ns in span and node in (None, line.node) and (score := self._score(line, terms)) > 0:
                 scored.setdefault(self._pattern(line), (score, line))
         return [line for _, line in sorted(scored.values(), key=lambda entry: -entry[0])]
 
-    def _score(self, line: Event, terms: Collection[str]) -> int:
-        text = line.data["line"].partition(" | ")[0]
+    def _score(self, line: LoggedLine, terms: Collection[str]) -> int:
+        text = line.line.partition(" | ")[0]
         if self._format.routine and re.search(self._format.routine, f"{line.source}: {text}"):
             return 0
         is_from, is_about = (any(term.lower() in part.lower() for term in terms) for part in (line.source, text))
-        complains = line.data["level"] == "error" or sounds_like_error(text)
+        complains = line.level == "error" or sounds_like_error(text)
         alarm = 4 * bool(_REASON.search(text)) + 2 * complains + ((is_from or is_about) and bool(_WAIT.search(text)))
         return alarm and alarm + 2 * is_from + is_about

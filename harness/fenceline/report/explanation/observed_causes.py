@@ -9,6 +9,7 @@ from fenceline.judge.timeline.history import first, times_of
 from fenceline.judge.timeline.intervals import Span
 from fenceline.judge.timeline.node_states import OFF
 from fenceline.judge.timeline.resources import resource_keys
+from fenceline.model.event import Request, events_of
 from fenceline.report.explanation.diagnosis import Cause, Diagnosis, Wait
 
 #: Settings of databases and file systems with which a write is acknowledged before it is on the disk.
@@ -39,11 +40,11 @@ class ObservedCauses(Diagnosis):
                 yield Wait(span, Cause(text))
 
     def _error(self, span: Span) -> str:
-        requests = self.history.events_of("reply", "append")
+        requests = events_of(Request, self.history.events_of("reply", "append"))
         errors = [
-            str(request.data.get("error") or f"status {request.data.get('status')}")[:120]
+            str(request.error or f"status {request.status}")[:120]
             for request in requests
-            if request.t_ns in span and request.data["service"] == self.failure.service and not request.data["ok"]
+            if request.t_ns in span and request.service == self.failure.service and not request.ok
         ]
         return f' with "{errors[len(errors) // 2]}"' if errors else ""
 

@@ -8,6 +8,7 @@ from itertools import chain
 
 from fenceline.core.clock import SECOND
 from fenceline.judge.timeline.history import first
+from fenceline.model.event import ArpSent, Step
 from fenceline.model.storage import storage_kinds_in
 from fenceline.model.verdict import Harm
 from fenceline.report.explanation.diagnosis import Cause, Diagnosis, listed
@@ -75,7 +76,7 @@ def _has_stayed(failure: Failure) -> bool:
     incident = failure.incident
     if incident is None:
         return True
-    begins = [step for step in failure.history.events_of("step") if step.data.get("status") == "begin"]
+    begins = [step for step in failure.history.of(Step) if step.status == "begin"]
     step_ns = max((step.t_ns for step in begins if step.t_ns <= failure.problem.start_ns), default=0)
     answered_ns = failure.problem.start_ns - max(failure.end_ns, step_ns)
     is_brief = incident.seconds * SECOND < answered_ns
@@ -117,7 +118,7 @@ def _returned_with_its_node(failure: Failure) -> bool:
 
 def _unannounced(failure: Failure, stack: Diagnosis) -> Iterator[Cause]:
     node, span = failure.owner_at(stack.aftermath.end_ns), stack.aftermath
-    sent = [event for event in failure.history.events_of("arp.sent") if event.node == node and event.t_ns in span]
+    sent = [event for event in failure.history.of(ArpSent) if event.node == node and event.t_ns in span]
     if node != failure.old_owner and failure.history.has("wire.watch"):
         fate = "its announcements did not reach the router" if sent else "did not announce it"
         text = f"{node} took the address, but {fate}, so neighbours kept the old owner's MAC address"

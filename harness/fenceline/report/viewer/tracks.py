@@ -2,14 +2,13 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass
 from itertools import cycle, groupby
 
-from fenceline.judge.timeline.events import RegisterOperation
 from fenceline.judge.timeline.intervals import Span
 from fenceline.judge.timeline.registers import describe_operation
-from fenceline.model.event import Event
+from fenceline.model.event import Append, RegisterOperation, Reply, Request, Step
 from fenceline.model.verdict import Incident
 from fenceline.report.drawing import lanes, palette
 from fenceline.report.explanation.links import has_succeeded, timed_decisions
@@ -94,8 +93,8 @@ def step_bars(run: RunRecord) -> list[Bar]:
     """Return a bar for each step, with a ``detail`` unless it passed. The log is opened during the first step."""
     bars: list[Bar] = []
     start_ns = run.history.start_ns
-    for event in run.history.events_of("step"):
-        status, error = event.data.get("status"), event.data.get("error")
+    for event in run.history.of(Step):
+        status, error = event.status, event.error
         if status == "begin":
             start_ns = event.t_ns
         else:
@@ -158,7 +157,7 @@ def _incidents_worst_first(run: RunRecord) -> list[Incident]:
 def _service_lanes(run: RunRecord) -> Iterator[tuple[str, str, Iterable[Bar]]]:
     """Yield the hand-over of each service: what its clients saw, and which nodes held its resources."""
     # Most events are requests, and each lane would scan them all.
-    requests = [event for event in run.history.events if event.kind in ("reply", "append")]
+    requests = [event for event in run.history.events if isinstance(event, Reply | Append)]
     holders = {service: holders_of(run, service) for service in _services_worst_first(run)}
     periods = (held for by_lane in holders.values() for lane in by_lane.values() for held in lane)
     colours: dict[tuple[str, ...], Colours]
@@ -167,7 +166,7 @@ def _service_lanes(run: RunRecord) -> Iterator[tuple[str, str, Iterable[Bar]]]:
         settings = run.history.topology.services[service]
         is_balanced = bool(settings.real_servers) or settings.active == "all"
         for kind, name in (("reply", "client requests"), ("append", "client writes")):
-            own = [event for event in requests if event.kind == kind and event.data.get("service") == service]
+            own = [event for event in requests if event.kind == kind and event.service == service]
             yield service, name, _request_bars(run, own, is_balanced)
         yield service, "downtime", _downtime_bars(run, service)
         yield service, "outage phases", _phase_bars(run, service)
@@ -206,20 +205,20 @@ def _phase_bars(run: RunRecord, service: str) -> Iterator[Bar]:
                     yield Bar(start_ns, end_ns, label, colours, f"{label}; {text}", phase.name, legend)
 
 
-def _request_bars(run: RunRecord, requests: list[Event], is_balanced: bool) -> Iterator[Bar]:
+def _request_bars(run: RunRecord, requests: Sequence[Request], is_balanced: bool) -> Iterator[Bar]:
     """Yield a bar for each series of requests with one outcome and, unless the service ``is_balanced``, one server."""
     ordered = sorted(requests, key=lanes.request_time_ns)
     for (is_ok, sender, is_startup), group in groupby(
         ordered,
         lambda event: (
-            bool(event.data.get("ok")),
-            event.data.get("ok") and not is_balanced and event.data.get("from"),
-            not event.data.get("ok") and lanes.request_time_ns(event) < run.history.ready_ns,
+            event.ok,
+            event.ok and not is_balanced and event.sender,
+            not event.ok and lanes.request_time_ns(event) < run.history.ready_ns,
         ),
     ):
         series = list(group)
         label = f"answered by {sender}" if sender else "answered" if is_ok else "failed"
-        error = "" if is_ok else f"; the first: {series[0].data.get('error')}"
+        error = "" if is_ok else f"; the first: {series[0].error}"
         colours = _GOOD if is_ok else _GREY if is_startup else _BAD
         start_ns, end_ns = lanes.request_time_ns(series[0]), lanes.request_time_ns(series[-1])
         detail = f"{len(series)} requests {label}{error}"
@@ -262,8 +261,8 @@ def _decision_bars(run: RunRecord) -> list[tuple[str | None, str, Bar]]:
             is_over = event.kind.endswith(".end")
             colours = _GREY if not is_over else _PLAIN if subject == "transition" or has_succeeded(event) else _BAD
             detail = filled(label + (": {result}" if is_over else ": no result was logged"), event)
-            detail += filled(" ({input})", event) if "input" in event.data else ""
-            node = str(event.data.get("on", event.node))
+            detail += filled(" ({input})", event) if event.input else ""
+            node = str(event.on or event.node)
             bars.append((node, lane, Bar(span.start_ns, span.end_ns, filled(label, event), colours, detail)))
     marks = {"dc.elected": ("transitions", "became DC"), "vrrp.state": ("VRRP", "{instance} {state}")}
     for event in (event for event in run.decisions if event.kind in marks):

@@ -32,7 +32,7 @@ class HeartbeatDiagnosis(Diagnosis):
                 if self.running_nodes(boot.t_ns + SECOND) == [node]:
                     cause = Cause(f"{node} had booted alone, and waited for its peer", self._directives("initdead"))
                     yield Wait(Span(boot.t_ns, first_ns(event for event in reactions if event.t_ns > boot.t_ns)), cause)
-        lost = {event.data.get("member") for event in failure.decisions("member.lost")}  # ping nodes too
+        lost = {event.member for event in failure.decisions("member.lost")}  # ping nodes too
         if failure.incident and not (detection or lost.intersection(self.topology.cluster_nodes)):
             yield Wait(Span(0, first_ns(reactions)), self._unnoticed())
 
@@ -40,7 +40,7 @@ class HeartbeatDiagnosis(Diagnosis):
         ends = self.failure.decisions("fencing.end")
         for begin in self.failure.decisions("fencing.begin")[:1]:
             span, has_failed = (
-                Span(begin.t_ns, first_ns(filter(has_succeeded, ends))),
+                Span(begin.t_ns, first_ns(end for end in ends if has_succeeded(end))),
                 not all(map(has_succeeded, ends)),
             )
             text = filled("{node} waited for the fencing of {target}", begin) + (", which failed" if has_failed else "")
@@ -59,7 +59,7 @@ class HeartbeatDiagnosis(Diagnosis):
                 Span(begin.t_ns, end.t_ns if end else FOREVER),
                 filled("`{resource} {action}` on {node}", begin),
             )
-            script = str(begin.data.get("resource")).partition(" ")[0]
+            script = begin.resource.partition(" ")[0]
             said = failure.complaint(span.widened(SECOND, SECOND // 10), begin.node, [script])
             if end in ends and end and not has_succeeded(end):
                 is_application = any(term in script for term in failure.service_terms)

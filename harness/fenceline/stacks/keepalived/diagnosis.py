@@ -10,7 +10,7 @@ from fenceline.judge.timeline.history import first, first_ns, times_of
 from fenceline.judge.timeline.intervals import FOREVER, Span
 from fenceline.judge.timeline.node_states import ON
 from fenceline.judge.timeline.resources import vip_key
-from fenceline.model.event import Event
+from fenceline.model.event import Decision
 from fenceline.report.explanation.diagnosis import Cause, Diagnosis, Wait, listed
 from fenceline.report.explanation.failure import cited
 from fenceline.report.merged_log import filled
@@ -28,12 +28,12 @@ class KeepalivedDiagnosis(Diagnosis):
         lines = self.failure.settings.quote(_CONF, *keys, node=node, section=f"^vrrp_script {re.escape(str(name))}$")
         return lines and f"the vrrp_script {name}: {lines}"
 
-    def _entered(self, state: str, span: Span) -> list[Event]:
-        return [event for event in self.failure.decisions("vrrp.state", span) if event.data.get("state") == state]
+    def _entered(self, state: str, span: Span) -> list[Decision]:
+        return [event for event in self.failure.decisions("vrrp.state", span) if event.state == state]
 
-    def _failed_scripts(self, node: str | None, span: Span) -> list[Event]:
+    def _failed_scripts(self, node: str | None, span: Span) -> list[Decision]:
         checks = self.failure.decisions("check.failed", span)
-        return [event for event in checks if event.node == node and "VRRP_Script" in str(event.data.get("line"))]
+        return [event for event in checks if event.node == node and "VRRP_Script" in event.line]
 
     def waits(self) -> Iterator[Wait]:
         failure, owner = self.failure, self.failure.old_owner
@@ -90,7 +90,7 @@ class KeepalivedDiagnosis(Diagnosis):
         failure = self.failure
         node = failure.owner_at(failure.end_ns)
         changes = failure.logged("(?:Lost|Gained) quorum", node, Span(0, failure.end_ns))
-        if changes and "Lost" in (lost := changes[-1]).data["line"]:
+        if changes and "Lost" in (lost := changes[-1]).line:
             said = cited(first(failure.logged("(?i)error|fail|timeout", node, Span(lost.t_ns - SECOND, lost.t_ns))))
             keys = "path", "status_code", "digest", "connect_port", "misc_path", "quorum"
             settings = failure.settings.quote(_CONF, *keys, node=node, section="^virtual_server")
@@ -105,36 +105,36 @@ class KeepalivedDiagnosis(Diagnosis):
         for node in backups:
             last = first(reversed(failure.logged(r"Entering \w+ STATE|^Stopped|^Starting Keepalived", node, until)))
             check = last and first(reversed(self._failed_scripts(node, Span(last.t_ns - SECOND, until.end_ns))))
-            script = self._script(check.data.get("check"), "script", node=node) if check else ""
-            if last and "FAULT" in last.data["line"]:
+            script = self._script(check.check, "script", node=node) if check else ""
+            if last and "FAULT" in last.line:
                 why = failure.logged("VRRP_Script|down|track", node, Span(last.t_ns - SECOND, last.t_ns))[-1:]
                 causes.append(Cause(f"the backup {node} was in the FAULT state{cited(first(why))}", script))
-            elif last and check and last.data["line"].startswith("Starting"):
+            elif last and check and last.line.startswith("Starting"):
                 causes.append(Cause(filled("the check {check} had failed on {node} from the start", check), script))
-            elif last and "Entering" not in last.data["line"]:
+            elif last and "Entering" not in last.line:
                 said = failure.complaint(failure.span, node, ["keepalived"])
                 causes.append(Cause(f"VRRP was not running on the backup {node}{said or cited(last)}"))
         if causes and len(causes) == len(backups):
             yield Wait(span, causes[0], is_obstacle=True)
 
-    def _stayed_master(self, check: Event) -> Cause:
+    def _stayed_master(self, check: Decision) -> Cause:
         text = filled("the check {check} failed on {node}, but that only lowered its priority", check)
         changes = [event for event in self.failure.decisions("vrrp.priority") if event.node == check.node]
         if not changes:
             return Cause(filled("the check {check} failed on {node}, but it stayed master", check))
-        priority = str(changes[-1].data.get("priority"))
+        priority = changes[-1].priority
         others = [entry.value for entry in self.failure.settings.all(_CONF, "priority") if entry.node != check.node]
-        weight = self._script(check.data.get("check"), "weight", node=check.node)
+        weight = self._script(check.check, "weight", node=check.node)
         if others and all(other.zfill(3) <= priority.zfill(3) for other in others):
             return Cause(f"{text} to {priority}, which is not below the backup's {others[0]}", weight)
         settings = listed(self._instance("nopreempt", "preempt_delay"), weight)
         return Cause(f"{text} to {priority}, and the backup did not preempt it", settings)
 
-    def _unnoticed(self, fault: str, check: Event | None) -> Cause:
+    def _unnoticed(self, fault: str, check: Decision | None) -> Cause:
         settings, owner = self.failure.settings, self.failure.old_owner
         text = f"{owner} stayed master, because no check had noticed {fault}"
         sections = [entry.section.split() for entry in settings.all(_CONF, "script", owner, r"^vrrp_script \S")]
-        names = [check.data.get("check")] if check else [words[1] for words in sections]
+        names = [check.check] if check else [words[1] for words in sections]
         keys = ("interval", "fall") if check else ("script", "interval", "fall")
         if self._instance("priority") and not self._instance("track_script|track_process", node=owner):
             return Cause(text, "`track_script`, which the VRRP instance does not have")
@@ -143,7 +143,7 @@ class KeepalivedDiagnosis(Diagnosis):
     def why_interrupted(self) -> Iterator[Cause]:
         failure = self.failure
         for check in self._failed_scripts(failure.old_owner, failure.span)[:1]:
-            settings = self._script(check.data.get("check"), "script", "interval", "timeout", "fall", node=check.node)
+            settings = self._script(check.check, "script", "interval", "timeout", "fall", node=check.node)
             text = filled('keepalived on {node} logged "{line}"', check) + self.since_fault(check.t_ns)
             yield Cause(f"{text}, and gave the address up", settings)
         if (node := self.failback()) and failure.decisions("vrrp.preempted"):

@@ -5,10 +5,9 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from fenceline.core.clock import SECOND
-from fenceline.judge.timeline.events import PowerOff
 from fenceline.judge.timeline.history import first, first_ns, times_of
 from fenceline.judge.timeline.intervals import FOREVER, Span
-from fenceline.model.event import Event
+from fenceline.model.event import Event, PoweredOff
 from fenceline.model.node_logs import LIVE
 from fenceline.report.explanation.diagnosis import Cause, Diagnosis, Wait, listed
 from fenceline.report.explanation.failure import cited, shortened
@@ -113,14 +112,14 @@ class PatroniDiagnosis(Diagnosis):
             text, outage = "commits waited for a synchronous standby", self.failure.outage
             last_part = Span(outage.scaled(0.7).end_ns, outage.end_ns)
             for line in self.failure.logged(_REFUSED_REPLICA, span=last_part)[-1:]:
-                reason = shortened(line.data["line"].rpartition("FATAL:")[2].strip())
+                reason = shortened(line.line.rpartition("FATAL:")[2].strip())
                 cause = Cause(f'{text}, but the primary refused replication to {line.node}: "{reason}"')
                 yield Wait(outage, cause, is_obstacle=True)
             yield Wait(outage, Cause(f"{text}, and none answered", mode or names))
 
     def why_interrupted(self) -> Iterator[Cause]:
         failure = self.failure
-        for reset in self.history.of(PowerOff, during=failure.span):
+        for reset in self.history.of(PoweredOff, during=failure.span):
             if reset.why == "watchdog":
                 text = f"Patroni did not feed the watchdog, which reset {reset.node}{self.since_fault(reset.t_ns)}"
                 yield Cause(text, self._settings("ttl", "safety_margin"))
@@ -134,7 +133,7 @@ class PatroniDiagnosis(Diagnosis):
     def why_two_owners(self) -> Iterator[Cause]:
         failure, owner = self.failure, self.failure.old_owner
         for line in failure.logged(_PROMOTED):
-            if not self.history.of(PowerOff, owner, failure.span):
+            if not self.history.of(PoweredOff, owner, failure.span):
                 text = f"{line.node} was promoted{self.since_fault(line.t_ns)}, and neither Patroni nor a watchdog"
                 mode = self._settings("mode", "device", "safety_margin", node=owner)
                 yield Cause(f"{text} had stopped {owner}", mode and f"the watchdog's {mode}")

@@ -7,7 +7,7 @@ from collections.abc import Iterator
 from fenceline.core.clock import SECOND
 from fenceline.judge.timeline.history import first, first_ns
 from fenceline.judge.timeline.intervals import FOREVER, Span
-from fenceline.model.event import Event
+from fenceline.model.event import LoggedLine, Request, Resumed, events_of
 from fenceline.model.node_logs import LIVE
 from fenceline.report.explanation.diagnosis import Cause, Diagnosis, Wait, listed
 from fenceline.report.explanation.failure import cited, shortened
@@ -63,8 +63,8 @@ class SentinelDiagnosis(Diagnosis):
         if promotion:
             yield from vip_waits(failure, str(promotion.node), Span(promoted_ns, failure.end_ns))
 
-    def _aborted(self, line: Event) -> Cause:
-        failure, message = self.failure, line.data["line"]
+    def _aborted(self, line: LoggedLine) -> Cause:
+        failure, message = self.failure, line.line
         if "no-good-slave" in message:
             zeros = failure.settings.all(f"^{LIVE}", "replica-priority 0")
             settings = f"{zeros[0]} on {' and '.join(zero.node for zero in zeros)}" if zeros else ""
@@ -82,10 +82,14 @@ class SentinelDiagnosis(Diagnosis):
             ("MISCONF", ("stop-writes-on-bgsave-error", "dir")),
             ("max number of clients", ("maxclients",)),
         ):
-            requests = (event for event in self.history.events_of("append", "reply") if event.t_ns in self.failure.span)
-            if refused := [request for request in requests if code in str(request.data.get("error"))]:
+            requests = (
+                event
+                for event in events_of(Request, self.history.events_of("reply", "append"))
+                if event.t_ns in self.failure.span
+            )
+            if refused := [request for request in requests if code in str(request.error)]:
                 node = self.failure.owner_at(refused[0].t_ns)
-                text = f'the master {node} refused requests with "{shortened(str(refused[0].data["error"]))}"'
+                text = f'the master {node} refused requests with "{shortened(str(refused[0].error))}"'
                 span = Span(refused[0].t_ns, refused[-1].t_ns)
                 said = self._replica_complaint(node, span) if code == "NOREPLICAS" else ""
                 yield Wait(span, Cause(text + said, "" if said else self._redis(*keys, node=node)), is_obstacle=True)
@@ -102,14 +106,14 @@ class SentinelDiagnosis(Diagnosis):
     def why_interrupted(self) -> Iterator[Cause]:
         for line in self.failure.logged(r"^\+odown master"):
             text = f"the Sentinels found the master down{self.since_fault(line.t_ns)}, and replaced it"
-            is_alone = line.data["line"].endswith("1/1")
+            is_alone = line.line.endswith("1/1")
             yield Cause(text, listed(is_alone and self._quorum(line.node), self._sentinel("down-after-milliseconds")))
 
     def why_two_owners(self) -> Iterator[Cause]:
         owner = self.failure.old_owner
         for line in self.failure.logged("MASTER MODE enabled"):
             text = f"{line.node} was promoted{self.since_fault(line.t_ns)}, while {owner} still acted as a master"
-            was_paused = any(event.t_ns in self.failure.span for event in self.history.events_of("power.resumed"))
+            was_paused = any(event.t_ns in self.failure.span for event in self.history.of(Resumed))
             timeout = was_paused and self._sentinel("down-after-milliseconds")
             yield Cause(text, listed(timeout, self._redis("min-replicas-to-write", "min-replicas-max-lag", node=owner)))
 

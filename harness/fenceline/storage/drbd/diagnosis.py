@@ -6,7 +6,7 @@ from collections.abc import Iterator
 
 from fenceline.judge.timeline.history import first_ns
 from fenceline.judge.timeline.intervals import Span
-from fenceline.model.event import Event
+from fenceline.model.event import DrbdConnection, DrbdDisk, DrbdHandler, DrbdRole, E, is_baseline
 from fenceline.report.explanation.diagnosis import Cause, Diagnosis, Wait
 from fenceline.report.explanation.failure import cited
 from fenceline.report.merged_log import filled
@@ -19,13 +19,13 @@ class DrbdDiagnosis(Diagnosis):
         lines = self.failure.settings.quote("/drbd", *keys)
         return lines and f"DRBD's {lines}"
 
-    def _events(self, kind: str, node: str | None = None, span: Span | None = None) -> list[Event]:
-        events = (event for event in self.history.events_of(kind) if not event.data.get("baseline"))
+    def _events(self, cls: type[E], node: str | None = None, span: Span | None = None) -> list[E]:
+        events = (event for event in self.history.of(cls) if not is_baseline(event))
         return [event for event in events if event.t_ns in (span or self.failure.span) and node in (None, event.node)]
 
     def waits(self) -> Iterator[Wait]:
         failure, outage = self.failure, self.failure.outage
-        given_up_ns = first_ns(event for event in self._events("drbd.connection") if event.t_ns > outage.start_ns)
+        given_up_ns = first_ns(event for event in self._events(DrbdConnection) if event.t_ns > outage.start_ns)
         blocked = Span(outage.start_ns, min(given_up_ns, outage.end_ns))
         is_cut = any(record.impact.slower_for or record.impact.io_timeout_s for record in failure.faults)
         has_reacted = failure.decisions("member.lost") or failure.decisions("operation.end", blocked)
@@ -40,23 +40,23 @@ class DrbdDiagnosis(Diagnosis):
     def _stale_constraints(self) -> Iterator[Wait]:
         """Yield the time after a failed attempt to lift the ban of a replica, if it was never promoted afterwards."""
         text = "DRBD's fencing constraint stayed, because the handler that removes it returned {status} on {node}"
-        promotions = [event for event in self._events("drbd.role") if event.data.get("role") == "Primary"]
-        for event in self._events("drbd.helper") if self.failure.logged("placed constraint") else ():
+        promotions = [event for event in self._events(DrbdRole) if event.role == "Primary"]
+        for event in self._events(DrbdHandler) if self.failure.logged("placed constraint") else ():
             is_promoted = any(later.node == event.node and later.t_ns > event.t_ns for later in promotions)
-            if event.data.get("helper") == "after-resync-target" and event.data.get("status") and not is_promoted:
+            if event.helper == "after-resync-target" and event.status and not is_promoted:
                 cause = Cause(filled(text, event), self._settings("after-resync-target"))
                 yield Wait(Span(event.t_ns), cause, is_obstacle=True)
 
     def why_data_lost(self) -> Iterator[Cause]:
-        for promotion in (event for event in self._events("drbd.role") if event.data.get("role") == "Primary"):
+        for promotion in (event for event in self._events(DrbdRole) if event.role == "Primary"):
             node, owner, before = (
                 promotion.node,
                 self.failure.old_owner,
                 Span(self.failure.span.start_ns, promotion.t_ns),
             )
             # A primary goes on alone only after it has noticed that the connection is lost.
-            alone = [event for event in self._events("drbd.connection", owner, before)][-1:]
-            if node != owner and alone and alone[0].data.get("connection") != "Connected":
+            alone = [event for event in self._events(DrbdConnection, owner, before)][-1:]
+            if node != owner and alone and alone[0].connection != "Connected":
                 text = f"the stale replica on {node} was promoted, after {owner} had gone on without it"
                 yield Cause(f"{text}, and no resource fencing prevented that", self._settings("fencing", "fence-peer"))
             elif node != owner and (protocol := self._settings("protocol [AB]")):
@@ -67,10 +67,10 @@ class DrbdDiagnosis(Diagnosis):
         for line in failure.logged("Split-Brain detected but unresolved"):
             yield Cause(f"the replicas had diverged{cited(line)}", self._settings("fencing", "after-sb-1pri"))
         for line in failure.logged("drbd.*(?:Authentication of peer failed|incompatible|too small|Unrelated data)"):
-            secret = "DRBD's `shared-secret` on both nodes" if "Authentication" in line.data["line"] else ""
+            secret = "DRBD's `shared-secret` on both nodes" if "Authentication" in line.line else ""
             settings = secret or failure.settings.difference("/drbd", "protocol", r"after-sb-\w+")
             yield Cause(f"DRBD refused its peer{cited(line)}", settings)
         yield from (wait.cause for wait in self._stale_constraints())
-        for event in self._events("drbd.disk")[-1:]:
-            if str(event.data.get("replication")).startswith("Sync"):
+        for event in self._events(DrbdDisk)[-1:]:
+            if event.replication.startswith("Sync"):
                 yield Cause("DRBD was still resynchronizing", self._settings("resync-rate", "c-max-rate"))

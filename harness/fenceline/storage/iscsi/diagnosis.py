@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from fenceline.judge.timeline.events import PowerOff
 from fenceline.judge.timeline.history import first_ns
 from fenceline.judge.timeline.intervals import Span
+from fenceline.model.event import PoweredOff
 from fenceline.report.explanation.diagnosis import Cause, Diagnosis, Wait
 
 
@@ -19,7 +19,7 @@ class IscsiDiagnosis(Diagnosis):
         timeouts = failure.settings.quote("/iscsi/nodes/", *keys, node=owner).removesuffix(" in default")
         for lost in failure.logged("detected conn error", owner)[:1]:
             since = Span(lost.t_ns)
-            off_ns = first_ns(self.history.of(PowerOff, owner, since))
+            off_ns = first_ns(self.history.of(PoweredOff, owner, since))
             record = failure.fault_before(lost.t_ns)
             blocked = Span(0, off_ns) & (record.span if record else since)
             failed_ns = first_ns(failure.logged("session recovery timed out", owner, since))

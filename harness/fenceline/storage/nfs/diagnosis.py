@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from fenceline.judge.timeline.events import PowerOff
+from fenceline.model.event import PoweredOff
 from fenceline.report.explanation.diagnosis import Cause, Diagnosis
 from fenceline.report.explanation.observed_causes import unflushed
 
@@ -15,5 +15,5 @@ class NfsDiagnosis(Diagnosis):
     def why_data_lost(self) -> Iterator[Cause]:
         nfs = self.topology.storage.nfs
         for export in nfs.exports:
-            if not export.sync and self.history.of(PowerOff, nfs.server, self.failure.span):
+            if not export.sync and self.history.of(PoweredOff, nfs.server, self.failure.span):
                 yield unflushed(nfs.server, f"the option `async` of the export {export.name}")

@@ -15,7 +15,7 @@ nodes:
     role: cluster
     votes: 1
     memory: 536870912
-    slowness: 1.0
+    cpu_slowdown: 1.0
     rc_local: []
     guest: null
     networks: null
@@ -25,7 +25,7 @@ nodes:
     role: cluster
     votes: 1
     memory: 536870912
-    slowness: 1.0
+    cpu_slowdown: 1.0
     rc_local: []
     guest: null
     networks: null
@@ -98,8 +98,8 @@ stack:
   operation_defaults: {}
   ping: null
   config: null
-  ids: {}
-  down: []
+  resource_ids: {}
+  expected_down: []
   dlm:
     post_join_delay: 30s
     fencing: true
@@ -116,7 +116,7 @@ fencing:
   delay_max: 0ms
   priority_delay: 0ms
   timeout: 60s
-  watch: 0ms
+  monitor_interval: 0ms
   extra: {}
 services:
   mysql:
@@ -171,6 +171,6 @@ services:
     meta: {}
 survivor: any
 boot_time: 0ms
-work: free
+cpu_cost: free
 boot_deadline: 120s
 form_deadline: 120s

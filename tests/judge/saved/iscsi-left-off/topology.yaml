@@ -15,7 +15,7 @@ nodes:
     role: cluster
     votes: 1
     memory: 536870912
-    slowness: 1.0
+    cpu_slowdown: 1.0
     rc_local: []
     guest: null
     networks: null
@@ -25,7 +25,7 @@ nodes:
     role: cluster
     votes: 1
     memory: 536870912
-    slowness: 1.0
+    cpu_slowdown: 1.0
     rc_local: []
     guest: null
     networks: null
@@ -35,7 +35,7 @@ nodes:
     role: storage
     votes: 1
     memory: 268435456
-    slowness: 1.0
+    cpu_slowdown: 1.0
     rc_local: []
     guest: null
     networks: null
@@ -103,8 +103,8 @@ stack:
   operation_defaults: {}
   ping: null
   config: null
-  ids: {}
-  down: []
+  resource_ids: {}
+  expected_down: []
   dlm:
     post_join_delay: 30s
     fencing: true
@@ -121,7 +121,7 @@ fencing:
   delay_max: 0ms
   priority_delay: 0ms
   timeout: 60s
-  watch: 0ms
+  monitor_interval: 0ms
   extra: {}
 services:
   web:
@@ -176,6 +176,6 @@ services:
     meta: {}
 survivor: any
 boot_time: 0ms
-work: free
+cpu_cost: free
 boot_deadline: 120s
 form_deadline: 120s

@@ -16,7 +16,7 @@ nodes:
     role: cluster
     votes: 1
     memory: 536870912
-    slowness: 1.0
+    cpu_slowdown: 1.0
     rc_local: []
     guest: null
     networks: null
@@ -26,7 +26,7 @@ nodes:
     role: cluster
     votes: 1
     memory: 536870912
-    slowness: 1.0
+    cpu_slowdown: 1.0
     rc_local: []
     guest: null
     networks: null
@@ -36,7 +36,7 @@ nodes:
     role: storage
     votes: 1
     memory: 268435456
-    slowness: 1.0
+    cpu_slowdown: 1.0
     rc_local: []
     guest: null
     networks: null
@@ -104,8 +104,8 @@ stack:
   operation_defaults: {}
   ping: null
   config: null
-  ids: {}
-  down: []
+  resource_ids: {}
+  expected_down: []
   dlm:
     post_join_delay: 30s
     fencing: true
@@ -122,7 +122,7 @@ fencing:
   delay_max: 0ms
   priority_delay: 0ms
   timeout: 60s
-  watch: 0ms
+  monitor_interval: 0ms
   extra: {}
 services:
   ledger:
@@ -177,6 +177,6 @@ services:
     meta: {}
 survivor: any
 boot_time: 0ms
-work: free
+cpu_cost: free
 boot_deadline: 120s
 form_deadline: 120s

@@ -16,7 +16,7 @@ nodes:
     role: cluster
     votes: 1
     memory: 268435456
-    slowness: 1.0
+    cpu_slowdown: 1.0
     rc_local: []
     guest: null
     networks: null
@@ -26,7 +26,7 @@ nodes:
     role: cluster
     votes: 1
     memory: 268435456
-    slowness: 1.0
+    cpu_slowdown: 1.0
     rc_local: []
     guest: null
     networks: null
@@ -36,7 +36,7 @@ nodes:
     role: real-server
     votes: 1
     memory: 268435456
-    slowness: 1.0
+    cpu_slowdown: 1.0
     rc_local: []
     guest: null
     networks: null
@@ -46,7 +46,7 @@ nodes:
     role: real-server
     votes: 1
     memory: 268435456
-    slowness: 1.0
+    cpu_slowdown: 1.0
     rc_local: []
     guest: null
     networks: null
@@ -103,7 +103,7 @@ fencing:
   delay_max: 0ms
   priority_delay: 0ms
   timeout: 60s
-  watch: 0ms
+  monitor_interval: 0ms
   extra: {}
 services:
   web:
@@ -144,6 +144,6 @@ services:
     meta: {}
 survivor: any
 boot_time: 0ms
-work: free
+cpu_cost: free
 boot_deadline: 120s
 form_deadline: 120s

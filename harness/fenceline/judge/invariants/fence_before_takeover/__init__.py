@@ -6,13 +6,13 @@ from fenceline.judge.check_results import Tally
 from fenceline.judge.exemptions.vrrp import handover, is_handover_pending, paused_master
 from fenceline.judge.invariants.fence_before_takeover.false_fencings import judge_fencings
 from fenceline.judge.registry import invariant
-from fenceline.judge.timeline.events import ConsideredFenced
 from fenceline.judge.timeline.fencings import cut_replies
 from fenceline.judge.timeline.history import History
 from fenceline.judge.timeline.intervals import Ended, Interval, is_after
 from fenceline.judge.timeline.node_states import OFF, ON, PAUSED
 from fenceline.judge.timeline.resources import addresses, describe_start, exclusive_mounts, exclusive_ports, service_of
 from fenceline.judge.timeline.scsi_reservations import held_with_access
+from fenceline.model.event import ConsideredFenced
 from fenceline.model.verdict import CheckResult, Harm, Verdict
 
 _POWER_TEXTS = {ON: "kept running", PAUSED: "was only paused, not fenced", OFF: "was off"}

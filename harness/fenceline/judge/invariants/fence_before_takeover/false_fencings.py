@@ -5,7 +5,6 @@ from __future__ import annotations
 from fenceline.core.clock import SECOND
 from fenceline.judge.check_results import Tally
 from fenceline.judge.timeline.causes import causes_of
-from fenceline.judge.timeline.events import ConsideredFenced, DeviceReply, Outlet, PowerOff, Resumed, ScsiKey
 from fenceline.judge.timeline.fencings import (
     DEVICE_TOLERANCE_NS,
     cut_replies,
@@ -19,6 +18,7 @@ from fenceline.judge.timeline.intervals import Span, to_ns
 from fenceline.judge.timeline.membership import all_losses, stopped_since_ns
 from fenceline.judge.timeline.node_states import PAUSED
 from fenceline.judge.timeline.scsi_reservations import locked_out_nodes
+from fenceline.model.event import ConsideredFenced, DeviceReply, OutletSwitched, PoweredOff, Resumed, ScsiKey
 from fenceline.model.verdict import Verdict
 
 #: The assumed age of a fencing request that was not observed.
@@ -29,7 +29,7 @@ def judge_fencings(history: History, tally: Tally) -> None:
     """Check that each reported fencing took effect, on the right node."""
     for reply in cut_replies(history):
         _judge_device(history, tally, reply)
-    for cut in (cut for cut in history.of(PowerOff) if cut.why == "fence"):
+    for cut in (cut for cut in history.of(PoweredOff) if cut.why == "fence"):
         _judge_wiring(history, tally, cut)
     for node in history.topology.service_nodes:
         _judge_supplies(history, tally, node)
@@ -91,9 +91,9 @@ def _judge_device(history: History, tally: Tally, reply: DeviceReply) -> None:
         )
 
 
-def _judge_wiring(history: History, tally: Tally, cut: PowerOff) -> None:
+def _judge_wiring(history: History, tally: Tally, cut: PoweredOff) -> None:
     """Check that a fence device cut the power of the requested node and not that of another."""
-    previous = history.last(PowerOff, cut.node, cut.t_ns - 1)
+    previous = history.last(PoweredOff, cut.node, cut.t_ns - 1)
     requests = cut_requests(history, during=Span(previous.t_ns + 1 if previous else history.start_ns, cut.t_ns))
     for request in requests if all(request.node != cut.node for request in requests) else ():
         replies = history.of(DeviceReply, request.node, Span(request.t_ns, cut.t_ns - 1))
@@ -112,17 +112,17 @@ def _judge_supplies(history: History, tally: Tally, node: str) -> None:
     Cycling them one after the other fences nothing, although each PDU reports success.
     """
     supplies, timeout_ns = set(history.topology.fencing.outlets_of(node)), to_ns(history.topology.fencing.timeout)
-    off: dict[tuple[str, int], Outlet] = {}
-    cycled: dict[tuple[str, int], Outlet] = {}
+    off: dict[tuple[str, int], OutletSwitched] = {}
+    cycled: dict[tuple[str, int], OutletSwitched] = {}
     for event in history.events_of("outlet", "power.off") if len(supplies) > 1 else ():
-        if isinstance(event, Outlet) and event.node == node:
+        if isinstance(event, OutletSwitched) and event.node == node:
             outlet = event.device, event.outlet
             if not event.on:
                 off[outlet] = event
             elif outlet in off:
                 cycled[outlet] = off.pop(outlet)
         # A node that was already off gives no other sign that all its supplies were off at once.
-        if set(off) == supplies or (isinstance(event, PowerOff) and event.node == node):
+        if set(off) == supplies or (isinstance(event, PoweredOff) and event.node == node):
             off, cycled = {}, {}
         if {supply for supply, cut in cycled.items() if cut.t_ns >= event.t_ns - timeout_ns} == supplies:
             cuts = ", ".join(f"{cut.device} at {history.at(cut.t_ns)}" for cut in cycled.values())

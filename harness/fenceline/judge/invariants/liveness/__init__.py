@@ -14,7 +14,6 @@ from fenceline.judge.exemptions.downtime import budget_s, counted_downtime
 from fenceline.judge.exemptions.scenario import split_expected
 from fenceline.judge.invariants.liveness.unexplained import judge_each_node, judge_unexplained_outages
 from fenceline.judge.registry import invariant
-from fenceline.judge.timeline.events import ConsideredFenced, View
 from fenceline.judge.timeline.fencings import fencing_outcome
 from fenceline.judge.timeline.history import History
 from fenceline.judge.timeline.incidents import incidents, incidents_of
@@ -24,6 +23,7 @@ from fenceline.judge.timeline.outages import ownership_outages, service_outages
 from fenceline.judge.timeline.requests import availability_requests
 from fenceline.judge.timeline.resources import ownership_keys, serves_clients
 from fenceline.judge.timeline.views import current_views
+from fenceline.model.event import ConsideredFenced, View
 from fenceline.model.verdict import CheckResult, Harm, Incident, Verdict
 
 #: If the last request to a service ended longer than this before the end, its final state is unknown.

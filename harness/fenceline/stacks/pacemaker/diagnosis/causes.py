@@ -7,13 +7,13 @@ from collections.abc import Iterator
 from itertools import pairwise
 
 from fenceline.core.clock import SECOND
-from fenceline.judge.timeline.events import PowerOff, View
 from fenceline.judge.timeline.fencings import fencing_events
 from fenceline.judge.timeline.history import first, times_of
 from fenceline.judge.timeline.intervals import FOREVER, Span
 from fenceline.judge.timeline.node_states import OFF, QUORUM
 from fenceline.judge.timeline.resources import describe_start, ownership_keys
 from fenceline.model.booleans import PACEMAKER
+from fenceline.model.event import PoweredOff, View
 from fenceline.model.node_logs import LIVE
 from fenceline.report.explanation.diagnosis import Cause, Diagnosis, Wait, listed
 from fenceline.report.explanation.failure import Failure, cited
@@ -111,7 +111,7 @@ class PacemakerDiagnosis(Diagnosis):
     def _deliberate_waits(self) -> Iterator[Wait]:
         failure = self.failure
         for line in failure.logged(r"NFSD: starting \d+-second grace period"):
-            seconds = int(re.findall(r"(\d{1,9})-second", line.data["line"])[0])
+            seconds = int(re.findall(r"(\d{1,9})-second", line.line)[0])
             settings = failure.settings.quote("nfs.conf", "grace-time", "lease-time", node=line.node)
             cause = Cause(f"the NFS server on {line.node} was in its grace period of {seconds} s", settings)
             yield Wait(Span(line.t_ns, line.t_ns + seconds * SECOND), cause)
@@ -128,18 +128,18 @@ class PacemakerDiagnosis(Diagnosis):
         yield from (wait.cause for wait in self._fencings.mutual())
         victims = failure.problem.nodes or self.topology.service_nodes
         fenced = [event for event in fencing_events(self.history, during=failure.span) if event.node in victims]
-        wanted = [event for event in failure.decisions("fencing.decided") if event.data.get("target") in victims]
+        wanted = [event for event in failure.decisions("fencing.decided") if event.target in victims]
         stops = [
             span
             for span, event in self._service.operations
-            if event.data.get("action") in ("stop", "demote") and span.start_ns in failure.span
-            if event.data.get("resource") in self._service.placement.together
+            if event.action in ("stop", "demote") and span.start_ns in failure.span
+            if event.resource in self._service.placement.together
         ]
         stop_ns = max((span.start_ns for span in stops), default=0)
         if fenced and fenced[-1].t_ns > stop_ns:
             yield from self._why_fenced(fenced[-1].node, fenced[-1].t_ns)
         elif wanted and wanted[-1].t_ns > stop_ns:
-            yield from self._why_fenced(str(wanted[-1].data.get("target")), wanted[-1].t_ns)
+            yield from self._why_fenced(wanted[-1].target, wanted[-1].t_ns)
         elif stops:
             yield from self._why_stopped(stop_ns)
 
@@ -147,11 +147,9 @@ class PacemakerDiagnosis(Diagnosis):
         failure, history = self.failure, self.history
         boots = history.boots(victim, Span(failure.span.start_ns, t_ns - 1))
         before = Span(boots[-1].t_ns if boots else failure.span.start_ns, t_ns)
-        decisions = [
-            event for event in failure.decisions("fencing.decided", before) if event.data.get("target") == victim
-        ]
+        decisions = [event for event in failure.decisions("fencing.decided", before) if event.target == victim]
         if not decisions:
-            if any(off.why in ("watchdog", "sysrq") for off in history.of(PowerOff, victim, before)):
+            if any(off.why in ("watchdog", "sysrq") for off in history.of(PoweredOff, victim, before)):
                 settings = failure.settings.quote("sbd", "SBD_WATCHDOG_TIMEOUT", "SBD_PACEMAKER=no")
                 said = failure.complaint(before, victim, ["sbd"])
                 yield Cause(f"{victim} reset itself{self.since_fault(t_ns)}{said}", settings)
@@ -159,7 +157,7 @@ class PacemakerDiagnosis(Diagnosis):
                 yield Cause(f"the scheduler had not asked for that fencing{cited(line)}")
             return
         decision, node = decisions[0], str(decisions[0].node)
-        if "failed there" in str(decision.data.get("why")):
+        if "failed there" in decision.why:
             yield from self._failures_before(decision.t_ns)
         elif loss := self.loss_of_live_member(victim, node):
             is_split = any(record.impact.dead_links and t_ns in record.span for record in failure.faults)
@@ -177,7 +175,7 @@ class PacemakerDiagnosis(Diagnosis):
         """Yield the failed operations to which the scheduler reacted at ``t_ns``, the latest first."""
         for span, event in reversed(self._service.operations):
             if event.kind == "operation.end" and abs(t_ns - event.t_ns) < _REACTION_NS and not has_succeeded(event):
-                resource, action, node = (str(event.data.get(key)) for key in ("resource", "action", "on"))
+                resource, action, node = event.resource, event.action, event.on
                 cause = self._service.failed_operation(span, event)
                 policy = action != "stop" and self._cib.operation_text(resource, action, "on-fail=(?:fence|standby)")
                 has_left = action == "monitor" and any(self._service.placement.failed_on(node))
@@ -190,7 +188,7 @@ class PacemakerDiagnosis(Diagnosis):
         planned = [
             action
             for action in failure.decisions("transition.action", Span(failure.span.start_ns, t_ns))
-            if str(action.data.get("subject")).partition(":")[0] in self._service.placement.needed
+            if action.subject.partition(":")[0] in self._service.placement.needed
         ]
         action = first(action for action in planned if planned[-1].t_ns - action.t_ns < _REACTION_NS)
         if action is None:
@@ -201,7 +199,7 @@ class PacemakerDiagnosis(Diagnosis):
         placement, when = Placement(cib, self._service.names), self.since_fault(action.t_ns)
         for reason in placement.why_not_on(failure.owner_at(action.t_ns) or ""):
             yield Cause(f"the service had to leave its node{when}, because {reason.text}", reason.settings)
-        if move := re.fullmatch(r"\( (?:\w+ )?\S+ -> (\S+) \)", str(action.data.get("detail"))):
+        if move := re.fullmatch(r"\( (?:\w+ )?\S+ -> (\S+) \)", action.detail):
             text = f"the scheduler moved the service to {move[1]}, whose score outweighed the stickiness"
             yield Cause(text, placement.preference(move[1]))
         yield Cause(filled('the scheduler planned "{action} {subject} {detail}"', action) + when)
@@ -214,7 +212,7 @@ class PacemakerDiagnosis(Diagnosis):
         is_disabled = PACEMAKER.is_false(cib.properties.get("stonith-enabled", ""))
         was_disabled = not cib.is_known and failure.decisions("fencing.disabled", Span())
         for loss in failure.decisions("member.lost") if is_disabled or was_disabled else ():
-            if loss.data.get("member") == failure.old_owner:
+            if loss.member == failure.old_owner:
                 text = filled("{node} lost {member} and took over without fencing it, because fencing is off", loss)
                 yield Cause(text, listed("`stonith-enabled=false`", quoted(cib.properties, "^no-quorum-policy=ignore")))
         keys = ownership_keys(self.topology, failure.service) if cib.is_known else []
@@ -227,10 +225,10 @@ class PacemakerDiagnosis(Diagnosis):
             actions = [
                 event
                 for span, event in self._service.operations
-                if (event.data.get("resource"), event.data.get("on")) == (resource, held.node)
-                if event.data.get("action") in ("start", "stop") and boot_ns <= span.start_ns <= failure.end_ns
+                if (event.resource, event.on) == (resource, held.node)
+                if event.action in ("start", "stop") and boot_ns <= span.start_ns <= failure.end_ns
             ]
-            is_stopped = actions and actions[-1].data["action"] == "stop" and has_succeeded(actions[-1])
+            is_stopped = actions and actions[-1].action == "stop" and has_succeeded(actions[-1])
             if is_stopped and actions[-1].t_ns in held.span:
                 unit = self._service.unit_settings(resource, held.node, "KillMode", "ExecStop", "Type")
                 text = f"the stop of {resource} on {held.node} reported success, but left it active"
@@ -248,7 +246,7 @@ class PacemakerDiagnosis(Diagnosis):
             yield Cause("Pacemaker started the service without waiting for a fencing", setting)
 
     def why_data_lost(self) -> Iterator[Cause]:
-        stop = first(self.history.of(PowerOff, during=self.failure.span))
+        stop = first(self.history.of(PoweredOff, during=self.failure.span))
         for resource in self._service.placement.together:
             if stop and (setting := quoted(self._cib.parameters(resource), rf"\b(?:{UNFLUSHED})\b", resource)):
                 yield unflushed(stop.node, setting)
@@ -289,7 +287,7 @@ class PacemakerDiagnosis(Diagnosis):
                 yield Cause(f"the service did not move, because {reason.text}", reason.settings)
         yield from (wait.cause for wait in self._fencings.waits() if at_ns in wait.span)
         for _, event in self._service.failed[-1:]:
-            threshold = cib.meta(str(event.data.get("resource")), "migration-threshold")[1]
+            threshold = cib.meta(event.resource, "migration-threshold")[1]
             yield Cause(filled("Pacemaker restarted {resource} in place on {on}", event), threshold)
         for node in others if owner else ():
             if (

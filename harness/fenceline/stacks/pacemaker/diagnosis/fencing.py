@@ -10,7 +10,7 @@ from fenceline.judge.timeline.fencings import fencing_events
 from fenceline.judge.timeline.history import first, first_ns
 from fenceline.judge.timeline.intervals import FOREVER, Span
 from fenceline.judge.timeline.node_states import OFF
-from fenceline.model.event import Event
+from fenceline.model.event import Decision
 from fenceline.report.explanation.diagnosis import Cause, Wait, listed
 from fenceline.report.explanation.failure import Failure, cited
 from fenceline.report.explanation.links import has_succeeded
@@ -33,19 +33,21 @@ class Fencings:
 
     def __init__(self, failure: Failure, inputs: SchedulerInputs) -> None:
         self._failure, self._inputs = failure, inputs
-        self._ends = [end for end in failure.decisions("fencing.end") if end.data.get("action") != "on"]
+        self._ends = [end for end in failure.decisions("fencing.end") if end.action != "on"]
 
     def waits(self) -> Iterator[Wait]:
         """Yield the time from each decision to fence until a success, or until the deciding node went down."""
         failure, until_ns = self._failure, dict[tuple[str | None, str], int]()
-        requests = [begin for begin in failure.decisions("fencing.begin") if begin.data.get("action") != "on"]
+        requests = [begin for begin in failure.decisions("fencing.begin") if begin.action != "on"]
         for request in requests:
-            target = str(request.data.get("target"))
+            target = request.target
             if request.t_ns <= until_ns.get((request.node, target), 0):
                 continue
-            ends = [end for end in self._ends if end.data.get("target") == target and end.t_ns >= request.t_ns]
+            ends = [end for end in self._ends if end.target == target and end.t_ns >= request.t_ns]
             stops_ns = [off.span.start_ns for off in failure.history.off(str(request.node))]
-            end_ns = min([first_ns(filter(has_succeeded, ends)), *(ns for ns in stops_ns if ns > request.t_ns)])
+            end_ns = min(
+                [first_ns(end for end in ends if has_succeeded(end)), *(ns for ns in stops_ns if ns > request.t_ns)]
+            )
             span, until_ns[request.node, target] = Span(request.t_ns, end_ns), end_ns
             failed = first(end for end in ends if end.t_ns < end_ns and not has_succeeded(end))
             # Without a device, the fencer waits for one until the request times out.
@@ -59,7 +61,7 @@ class Fencings:
     def _lacks_device(self, cib: Cib, target: str) -> bool:
         return cib.is_known and not cib.devices_for(target) and not self._sbd_waits(cib)
 
-    def _failed(self, target: str, span: Span, end: Event | None) -> Cause:
+    def _failed(self, target: str, span: Span, end: Decision | None) -> Cause:
         failure, cib = self._failure, self._inputs.at(span.start_ns)
         text, devices = f"the fencing of {target} failed", cib.devices_for(target)
         if fault := self._device_fault(target):
@@ -79,13 +81,13 @@ class Fencings:
             limits = quoted(cib.properties, "^stonith-timeout="), self._device_settings(cib, target, "timeout=")
             return Cause(text + cited(timeout), listed(*limits, self._slow(target, span).settings))
         said = failure.complaint(span, None, ["fence", *devices])
-        return Cause(text + (said or f" ({end and end.data.get('result')})"), listed(*devices))
+        return Cause(text + (said or f" ({end and end.result})"), listed(*devices))
 
     def _slow(self, target: str, span: Span) -> Cause:
         failure, cib = self._failure, self._inputs.at(span.start_ns)
         text = f"the cluster waited for the fencing of {target}"
-        delays = [event for event in failure.decisions("fencing.delayed", span) if event.data.get("target") == target]
-        if delays and 2 * int(delay := delays[0].data.get("delay", 0)) >= (span & failure.span).seconds:
+        delays = [event for event in failure.decisions("fencing.delayed", span) if event.target == target]
+        if delays and 2 * int(delay := delays[0].delay or 0) >= (span & failure.span).seconds:
             return Cause(f"{text}, which it delayed by {delay} s on purpose", self._delays(cib, target))
         if fault := self._device_fault(target):
             return Cause(f"{text} after {fault}", self._device_settings(cib, target, "timeout="))
@@ -123,7 +125,7 @@ class Fencings:
         """Yield each fencing that was reported as done while its target kept running."""
         failure, history = self._failure, self._failure.history
         for end in filter(has_succeeded, self._ends):
-            target, cib = str(end.data.get("target")), self._inputs.at(end.t_ns)
+            target, cib = end.target, self._inputs.at(end.t_ns)
             effects = {event.kind for event in fencing_events(history, target, Span(failure.span.start_ns, end.t_ns))}
             if effects == {"scsi.key"}:
                 agents = listed(*map(cib.agent, cib.devices_for(target)))
@@ -140,7 +142,7 @@ class Fencings:
         failure, history = self._failure, self._failure.history
         for one, other in pairwise(fencing_events(history, during=failure.span.widened(0, _RACE_NS))):
             requests = failure.decisions("fencing.begin", Span(failure.span.start_ns, one.t_ns))
-            pairs = {(event.node, event.data.get("target")) for event in requests}
+            pairs = {(event.node, event.target) for event in requests}
             if {(one.node, other.node), (other.node, one.node)} <= pairs and other.t_ns - one.t_ns < _RACE_NS:
                 cause = Cause(f"{one.node} and {other.node} fenced each other at the same time", self.race_settings())
                 yield Wait(Span(one.t_ns, history.first_quorate_ns(other.t_ns + 1)), cause, is_obstacle=True)

@@ -32,7 +32,7 @@ class Monitoring:
         reactions += [
             event
             for event in failure.decisions("transition.action")
-            if str(event.data.get("subject")).partition(":")[0] in self._service.placement.needed
+            if event.subject.partition(":")[0] in self._service.placement.needed
         ]
         for outage in failure.downtime if cib.is_known and failure.incident else ():
             record = failure.fault_before(outage.start_ns)
@@ -41,7 +41,7 @@ class Monitoring:
             span, fault = Span(outage.start_ns, min(first_ns(later), outage.end_ns)), failure.fault_name(record)
             if span.length_ns <= 0:
                 continue
-            noticed = str(later[0].data.get("resource", "")) if later else ""
+            noticed = later[0].resource if later else ""
             networks = self._history.topology.networks_with("service")
             cuts = IntervalSet(
                 cut for net in networks for cut in self._history.cable_cuts(failure.old_owner or "", net)

@@ -11,7 +11,7 @@ from fenceline.judge.timeline.history import first
 from fenceline.judge.timeline.intervals import Span
 from fenceline.judge.timeline.resource_actions import resource_names
 from fenceline.model.booleans import PACEMAKER
-from fenceline.model.event import Event
+from fenceline.model.event import Decision
 from fenceline.report.explanation.diagnosis import Cause, Wait, listed
 from fenceline.report.explanation.failure import Failure
 from fenceline.report.explanation.links import SLOW_S, has_succeeded, timed_decisions
@@ -46,7 +46,7 @@ class ServiceResources:
         self.failed = [
             (span, event)
             for span, event in self.operations
-            if event.kind == "operation.end" and not has_succeeded(event) and event.data.get("resource") in needed
+            if event.kind == "operation.end" and not has_succeeded(event) and event.resource in needed
             if failure.history.ready_ns <= event.t_ns <= failure.span.end_ns
         ]
 
@@ -56,33 +56,33 @@ class ServiceResources:
         slow = [
             (span, event)
             for span, event in self.operations
-            if span.seconds >= SLOW_S and span.overlaps(self._failure.outage) and event.data.get("action") != "monitor"
+            if span.seconds >= SLOW_S and span.overlaps(self._failure.outage) and event.action != "monitor"
         ]
         for span, event in slow:
             if event.kind == "operation.end" and not has_succeeded(event):
-                if event.data.get("resource") in needed or not needed:
+                if event.resource in needed or not needed:
                     yield Wait(span, self.failed_operation(span, event), is_obstacle=True)
-            elif event.data.get("resource") in needed or not needed:
+            elif event.resource in needed or not needed:
                 text = filled("the cluster waited for the {action} of {resource} on {on}", event)
                 yield Wait(span, Cause(text + self._output(span, event), self._durations(event)))
 
-    def _output(self, span: Span, event: Event) -> str:
+    def _output(self, span: Span, event: Decision) -> str:
         """Return a clause with what the agent, the unit or the application logged during an operation."""
-        resource, node = str(event.data.get("resource")), str(event.data.get("on", event.node))
+        resource, node = event.resource, str(event.on or event.node)
         terms = list(filter(None, [resource, self._cib.agent(resource).rpartition(":")[2]]))
-        if event.data.get("action") == "monitor":  # it finds what happened since the previous one
+        if event.action == "monitor":  # it finds what happened since the previous one
             span = Span(min(span.start_ns, self._failure.span.start_ns), span.end_ns)
         return self._failure.complaint(span.widened(0, SECOND // 20), node, terms)
 
-    def _durations(self, event: Event) -> str:
+    def _durations(self, event: Decision) -> str:
         """Return the parameters and the lines of a unit that govern how long an operation takes."""
-        resource, action = str(event.data.get("resource")), str(event.data.get("action"))
+        resource, action = event.resource, event.action
         parameters = quoted(self._cib.parameters(resource), r"^\w*(?:wait|delay|time|grace|fsck|unmount)", resource)
         keys = ("ExecStop", "TimeoutStopSec", "KillSignal") if action == "stop" else ("ExecStartPre", "ExecStartPost")
         is_lease = "leasetime" in parameters
         lease = self._failure.settings.quote("nfs.conf", "lease-time") if is_lease else ""
         delay = self._cib.operation_text(resource, action, "start-delay")
-        return listed(parameters, lease, self.unit_settings(resource, str(event.data.get("on")), *keys), delay)
+        return listed(parameters, lease, self.unit_settings(resource, event.on, *keys), delay)
 
     def unit_settings(self, resource: str, node: str | None, *keys: str) -> str:
         """Return a phrase with the ``keys`` of the unit of a systemd ``resource``, or ""."""
@@ -90,9 +90,9 @@ class ServiceResources:
         path = rf"/{re.escape(unit.removesuffix('.service'))}\.service"
         return self._failure.settings.quote(path, *keys, node=node) if standard in ("systemd", "service") else ""
 
-    def failed_operation(self, span: Span, event: Event) -> Cause:
+    def failed_operation(self, span: Span, event: Decision) -> Cause:
         """Describe the operation that took ``span`` and ended with ``event``."""
-        resource, action, result = (str(event.data.get(key)) for key in ("resource", "action", "result"))
+        resource, action, result = event.resource, event.action, event.result
         text, said = filled("the {action} of {resource} on {on} ", event), self._output(span, event)
         if result.lower().startswith("timed out"):
             timeout = self._cib.operation_text(resource, action, "timeout")
@@ -113,11 +113,11 @@ class ServiceResources:
         yield from placement.why_left_alone(self._failure.old_owner)
         failed = [(span, event) for span, event in self.failed if self._failure.span.start_ns <= event.t_ns <= t_ns]
         for span, event in failed[-1:]:
-            resource, action = str(event.data.get("resource")), str(event.data.get("action"))
+            resource, action = event.resource, event.action
             policy = cib.operation_text(resource, action, "on-fail=(?:block|ignore|stop)")
             if action == "stop" and PACEMAKER.is_false(cib.properties.get("stonith-enabled", "")):
                 policy = policy or quoted(cib.properties, "^stonith-enabled=")
-            if policy or str(event.data.get("result")).startswith("not configured"):
+            if policy or event.result.startswith("not configured"):
                 cause = self.failed_operation(span, event)
                 yield Cause(f"Pacemaker attempted no recovery after {cause.text}", listed(policy, cause.settings))
         nodes = sorted(cib.online_nodes(), key=lambda node: node == self._failure.old_owner)
@@ -132,12 +132,12 @@ class ServiceResources:
     def why_not_on(self, placement: Placement, node: str, t_ns: int) -> Iterator[Cause]:
         """Like ``Placement.why_not_on``, but name the failure behind a fail count."""
         refused = [event for event in self._failure.run.decisions if event.kind == "placement.refused"]
-        hard = {event.data.get("resource") for event in refused if f"on {node} because" in str(event.data.get("why"))}
+        hard = {event.resource for event in refused if f"on {node} because" in event.why}
         resources = hard.intersection(placement.together) | {name for name, _ in placement.failed_on(node)}
         reason = first(placement.why_not_on(node))
         for span, event in reversed(self.failed):
-            is_behind = event.t_ns <= t_ns and event.data.get("on") == node and event.data.get("resource") in resources
-            if is_behind and event.t_ns >= self._failure.outage.start_ns and event.data.get("action") != "monitor":
+            is_behind = event.t_ns <= t_ns and event.on == node and event.resource in resources
+            if is_behind and event.t_ns >= self._failure.outage.start_ns and event.action != "monitor":
                 cause = self.failed_operation(span, event)
                 # If a fault that has ended made the operation fail, only the fail count keeps the service down.
                 is_past = any(
@@ -155,9 +155,9 @@ class ServiceResources:
         failed = [(span, event) for span, event in self.failed if event.t_ns in self._failure.outage]
         for span, event in failed[-1:]:
             keys = ("resource", "on")
-            same = [other for _, other in failed if all(other.data.get(key) == event.data.get(key) for key in keys)]
+            same = [other for _, other in failed if all(getattr(other, key) == getattr(event, key) for key in keys)]
             if len(same) > 1:
-                cause, resource = self.failed_operation(span, event), str(event.data.get("resource"))
+                cause, resource = self.failed_operation(span, event), event.resource
                 threshold = self._cib.meta(resource, "migration-threshold")[1] or "the unset `migration-threshold`"
                 settings = listed(cause.settings, threshold, quoted(self._cib.properties, "^start-failure-is-fatal=f"))
                 text = f"Pacemaker kept retrying on the same node, with {len(same)} failures: {cause.text}"

@@ -124,7 +124,7 @@ class SchedulerInputs:
         self._cibs: dict[str, Cib] = {}
         uses: Counter[tuple[str | None, str]] = Counter()
         for event in (event for event in run.decisions if event.kind == "transition.begin"):
-            name, boots = str(event.data.get("input")), run.history.boots(str(event.node))
+            name, boots = event.input, run.history.boots(str(event.node))
             # A node that lost its power may use a name again. See ``NodeLogs.close``.
             key = event.node, f"{name} {sum(boot.t_ns < event.t_ns for boot in boots)}"
             uses[event.node, name] += not uses[key]

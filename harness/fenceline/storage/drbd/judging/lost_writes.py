@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from fenceline.core.clock import SECOND
 from fenceline.judge.exemptions.registry import Exemption
-from fenceline.judge.timeline.events import PowerOff, Request
 from fenceline.judge.timeline.history import History, first, first_ns
 from fenceline.judge.timeline.intervals import FOREVER, Span, to_ns
+from fenceline.model.event import PoweredOff, Request
 from fenceline.model.verdict import ExemptionUse
 from fenceline.storage.drbd.model import Drbd
 
@@ -30,7 +30,7 @@ def allowed_loss(
     uses, window_ns, lost_ids = [], to_ns(drbd.timeout) + _SLACK_NS, {write.id for write in lost}
     for node in dict.fromkeys(str(write.sender) for write in lost):
         times_ns = [write.t_ns for write in lost if str(write.sender) == node]
-        span = Span(min(times_ns), first_ns(history.of(PowerOff, node, Span(max(times_ns)))))
+        span = Span(min(times_ns), first_ns(history.of(PoweredOff, node, Span(max(times_ns)))))
         if span.end_ns == FOREVER:
             return [], f"protocol {drbd.protocol} may lose none while {node} has power"
         if span.length_ns > window_ns:
@@ -39,7 +39,7 @@ def allowed_loss(
         later = (write for write in acknowledged if write.sender == node and write.t_ns in span.widened(-1))
         if kept := sum(write.id not in lost_ids for write in later):
             return [], f"{kept} later records that {node} acknowledged are there: a replica has no holes"
-        cuts = history.of(PowerOff, during=Span(span.end_ns, span.end_ns).widened(window_ns, window_ns))
+        cuts = history.of(PoweredOff, during=Span(span.end_ns, span.end_ns).widened(window_ns, window_ns))
         if drbd.protocol == "B" and not {cut.node for cut in cuts}.intersection(history.topology.cluster_nodes) - {
             node
         }:

@@ -7,8 +7,8 @@ from itertools import pairwise
 from fenceline.core.clock import SECOND
 from fenceline.judge.check_results import Tally
 from fenceline.judge.registry import invariant
-from fenceline.judge.timeline.events import Drbd
 from fenceline.judge.timeline.history import History
+from fenceline.model.event import Drbd
 from fenceline.model.verdict import CheckResult, Harm, Verdict
 
 #: The handlers that DRBD calls when two replicas with diverged data connect.
