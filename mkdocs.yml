@@ -21,6 +21,7 @@ nav:
       - how-to/examine-a-run.md
       - how-to/troubleshooting.md
       - how-to/downtime.md
+      - how-to/python.md
       - how-to/own-application.md
       - how-to/lint.md
       - how-to/adopt.md
@@ -40,6 +41,7 @@ nav:
       - how-to/extend.md
   - Reference:
       - reference/commands.md
+      - reference/api.md
       - reference/steps.md
       - reference/faults.md
       - reference/invariants.md
@@ -51,6 +53,7 @@ nav:
       - reference/configuration-input.md
       - reference/attach.md
       - reference/run-folder.md
+      - reference/stability.md
       - reference/platforms.md
       - reference/downloads.md
       - reference/driver-parity.md

@@ -8,6 +8,8 @@ from __future__ import annotations
 import shlex
 from typing import Any
 
+from fenceline.api.scenario import Scenario
+from fenceline.api.step_patterns import networks, phrase, when
 from fenceline.chaos.executor import run_chaos
 from fenceline.chaos.schedule import resolve_roles
 from fenceline.core.errors import FaultError
@@ -17,7 +19,6 @@ from fenceline.model.event import View, is_fencing
 from fenceline.model.totem import Totem
 from fenceline.scenario.context import ScenarioContext
 from fenceline.scenario.step_requirements import injects, needs, plans
-from fenceline.steps.patterns import networks, phrase, when
 
 
 @when(phrase(r"as many of the packets on the <network> are dropped as the cluster tolerates"))
@@ -71,7 +72,7 @@ def software_started_one_by_one(context: ScenarioContext) -> None:
 
 @when("all faults are healed")
 def all_healed(context: ScenarioContext) -> None:
-    context.faults.heal_all()
+    Scenario(context).heal()
 
 
 @when("failed actions are cleaned up")
@@ -106,8 +107,7 @@ def chaos_runs(context: ScenarioContext, profile: str, seconds: str, seed: str) 
 
 @when(phrase(r'the fault "(?P<fault>[^"]+)" is healed'))
 def fault_is_healed(context: ScenarioContext, fault: str) -> None:
-    """Heal every active fault with this name."""
-    context.faults.heal_any([(fault, {})])
+    Scenario(context).heal(fault)
 
 
 def _fault_parameters(context: ScenarioContext, fault: str, parameters: str) -> dict[str, Any]:

@@ -2,13 +2,14 @@
 
 from __future__ import annotations
 
+from fenceline.api.invariants import assert_invariant
+from fenceline.api.step_patterns import phrase, then, when
 from fenceline.core.clock import paced
+from fenceline.core.errors import CheckFailed
 from fenceline.model.event import Append, Event
 from fenceline.model.verdict import Harm
 from fenceline.scenario.context import ScenarioContext
 from fenceline.scenario.step_requirements import detects, needs
-from fenceline.steps.assertions import assert_invariant
-from fenceline.steps.patterns import phrase, then, when
 
 _INVARIANT = "durability"
 
@@ -59,4 +60,5 @@ def nothing_lost(context: ScenarioContext, service: str) -> None:
 @needs("records {service}")
 def something_lost(context: ScenarioContext, service: str) -> None:
     context.cluster.append_client.read_back(service)
-    assert context.judge.is_violated(_INVARIANT), f"{_INVARIANT}: {context.judge.check(_INVARIANT).reason}"
+    if not context.judge.is_violated(_INVARIANT):
+        raise CheckFailed(f"{_INVARIANT}: {context.judge.check(_INVARIANT).reason}")

@@ -2,12 +2,13 @@
 
 from __future__ import annotations
 
+from fenceline.api.scenario import Scenario
+from fenceline.api.step_patterns import phrase, then
+from fenceline.core.errors import CheckFailed
 from fenceline.model.event import Append, Ready, Reply, RoutedReply, good_reply
 from fenceline.model.verdict import Harm
 from fenceline.scenario.context import ScenarioContext
 from fenceline.scenario.step_requirements import detects, needs
-from fenceline.steps.assertions import outage_at_most
-from fenceline.steps.patterns import phrase, then
 
 #: Errors that start like this are timeouts, which count as a pause. All others are real errors.
 _TIMEOUT_PREFIXES = ("no answer within", "connected, but no answer within", "no connection within")
@@ -28,7 +29,7 @@ def answers_routed(context: ScenarioContext, service: str, seconds: str) -> None
 @detects(Harm.DOWNTIME)
 def only_a_pause(context: ScenarioContext, service: str, seconds: str) -> None:
     """Assert that, since the scenario began, the client's file system returned no error and paused only briefly."""
-    outage_at_most(context, service, seconds)
+    Scenario(context).expect_downtime(float(seconds), service=service)
     begin_ns = next(event.t_ns for event in context.run.log.events() if isinstance(event, Ready))
     errors = [
         event
@@ -39,6 +40,7 @@ def only_a_pause(context: ScenarioContext, service: str, seconds: str) -> None:
         and event.sent_ns >= begin_ns
         and not str(event.error).startswith(_TIMEOUT_PREFIXES)
     ]
-    assert not errors, (
-        f"{len(errors)} requests of {service}'s client ended with an error, the first with {errors[0].error!r}"
-    )
+    if errors:
+        raise CheckFailed(
+            f"{len(errors)} requests of {service}'s client ended with an error, the first with {errors[0].error!r}"
+        )

@@ -8,7 +8,9 @@ from __future__ import annotations
 
 from typing import cast
 
-from fenceline.core.errors import Timeout
+from fenceline.api.invariants import assert_invariant
+from fenceline.api.step_patterns import phrase, then, when
+from fenceline.core.errors import CheckFailed, Timeout
 from fenceline.faults.admin.commands import ManualFencing
 from fenceline.judge.invariants.cluster_fs_freeze import LOCK_MANAGER_DELAY_NS
 from fenceline.judge.timeline.history import History
@@ -17,8 +19,6 @@ from fenceline.model.event import Append, Event, FaultBegin, RecordsRead, View, 
 from fenceline.model.verdict import Harm
 from fenceline.scenario.context import ScenarioContext
 from fenceline.scenario.step_requirements import detects
-from fenceline.steps.assertions import assert_invariant
-from fenceline.steps.patterns import phrase, then, when
 
 
 def written_through(service: str, node: str, since_ns: int):
@@ -96,7 +96,7 @@ def frozen(context: ScenarioContext, service: str, node: str, seconds: str) -> N
     except Timeout:
         pass
     else:
-        raise AssertionError(
+        raise CheckFailed(
             f"{service} is not frozen on {name}: record {cast(Append, event).id} was acknowledged "
             f"{waited:.1f} s after this step began"
         )
@@ -107,7 +107,7 @@ def frozen(context: ScenarioContext, service: str, node: str, seconds: str) -> N
         if isinstance(event, Append) and event.service == service and event.recipient == name and event.t_ns > since_ns
     ]
     if not attempts:
-        raise AssertionError(f"{service}: no record was sent to {name} in these {seconds} s, so nothing froze")
+        raise CheckFailed(f"{service}: no record was sent to {name} in these {seconds} s, so nothing froze")
     context.from_now.expect_reply(service, name)
 
 
@@ -117,7 +117,7 @@ def froze(context: ScenarioContext) -> None:
     history = History(context.run.log.events(), context.cluster.topology)
     losses = cluster_fs_losses(history)
     if not losses:
-        raise AssertionError("no node was lost that had a cluster file system mounted: nothing had to freeze")
+        raise CheckFailed("no node was lost that had a cluster file system mounted: nothing had to freeze")
     # The absence of acknowledgements proves nothing unless a record was sent.
     if not any(
         isinstance(event, Append)
@@ -129,7 +129,7 @@ def froze(context: ScenarioContext) -> None:
         for event in history.events
     ):
         service, loss = losses[0]
-        raise AssertionError(
+        raise CheckFailed(
             f"{loss.survivor} was given no record of {service} after it lost {loss.lost}, so nothing "
             "shows that it froze"
         )
@@ -146,7 +146,7 @@ def reads_the_same(context: ScenarioContext, service: str) -> None:
     }
     missing = [node for node in context.cluster.topology.cluster_nodes if node not in read_through]
     if missing:
-        raise AssertionError(f"the records of {service} could not be read through {', '.join(missing)}")
+        raise CheckFailed(f"the records of {service} could not be read through {', '.join(missing)}")
     assert_invariant(context, "same on every node")
 
 
@@ -154,4 +154,4 @@ def reads_the_same(context: ScenarioContext, service: str) -> None:
 def reads_differ(context: ScenarioContext, service: str) -> None:
     context.cluster.append_client.read_back(service)
     if not context.judge.is_violated("same on every node"):
-        raise AssertionError(f"same on every node: {context.judge.check('same on every node').reason}")
+        raise CheckFailed(f"same on every node: {context.judge.check('same on every node').reason}")

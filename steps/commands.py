@@ -8,79 +8,26 @@ from __future__ import annotations
 
 import contextlib
 import re
-import textwrap
-from collections.abc import Callable
 
+from fenceline.api.commands import expect_no_problem, outcome_text, query
+from fenceline.api.scenario import Scenario
+from fenceline.api.step_patterns import given, optional_seconds, phrase, then, then_now_or_within, when
 from fenceline.cluster.log_markers import prove_logs
-from fenceline.core.errors import ClusterError, FencelineError, Timeout, Undecided
-from fenceline.guest.ssh import Result
-from fenceline.model.event import CommandRun, LoggedLine, Ready, Tick, events_of, is_event
+from fenceline.core.errors import CheckFailed, ClusterError, Timeout, Undecided
+from fenceline.model.event import LoggedLine, Ready, Tick, events_of, is_event
 from fenceline.scenario.context import ScenarioContext
-from fenceline.scenario.manual_actions import manual_action
 from fenceline.scenario.step_requirements import needs
 from fenceline.scenario.timed_assertions import DeadlineMissed
 from fenceline.stacks.base import require_ability
-from fenceline.steps.patterns import given, phrase, then, then_now_or_within, when
 
 COMMAND, PATTERN = r'"(?P<command>.+)"', r'"(?P<pattern>.+)"'
-_COMMAND_TIMEOUT_S = 120.0
 _DROPPED = r"\[fenceline: \d+ lines dropped\]"
-
-
-def _run(context: ScenarioContext, node: str, command: str) -> Result:
-    cluster = context.cluster
-    result = cluster.session(node).run(command, within=_COMMAND_TIMEOUT_S, check=False)
-    if result.status < 0:
-        raise ClusterError(f"{node}: the connection was lost during `{command}`")
-    context.run.log.add(CommandRun(node=node, command=command, status=result.status))
-    return result
-
-
-def _outcome(result: Result) -> str:
-    output = textwrap.shorten(f"{result.out} {result.err}", 300)
-    return f"it exited with status {result.status} and printed {f'`{output}`' if output else 'nothing'}"
-
-
-def expect_no_problem(context: ScenarioContext, seconds: str | None, what: str, problem: Callable[[], str]) -> None:
-    """Assert that ``problem`` returns "" now, or within ``seconds`` of the last fault.
-
-    Raises:
-        Undecided: If there is no deadline and the node could not be asked.
-    """
-    last = ""
-
-    def holds() -> bool:
-        nonlocal last
-        try:
-            last = problem()
-        except FencelineError as error:
-            last = error.message
-            raise
-        return not last
-
-    try:
-        if seconds is not None:
-            context.since_fault.expect_condition(holds, float(seconds), what)
-        elif not holds():
-            raise DeadlineMissed(f"expected {what}")
-    except DeadlineMissed as error:
-        raise DeadlineMissed(f"{error}: {last}") from None
-    except Undecided:
-        raise
-    except FencelineError as error:
-        raise Undecided(f"{what}: {error.message}") from None
 
 
 @given(phrase(f"the command {COMMAND} is run on <node>"))
 @when(phrase(f"the command {COMMAND} is run on <node>"))
 def run_command(context: ScenarioContext, command: str, node: str) -> None:
-    """Run a command as a manual action. If it fails, the scenario did not do what it says, and is INVALID."""
-    name = context.node(node)
-    context.moments.mark_fault()
-    with manual_action(context.run.log, context.cluster.topology, name, command):
-        result = _run(context, name, command)
-    if result.status:
-        raise context.precondition_error(f"`{command}` on {name}", f"`{command}` on {name}: {_outcome(result)}")
+    Scenario(context).run(node, command)
 
 
 @then_now_or_within(f"the command {COMMAND} succeeds on <node>")
@@ -91,10 +38,12 @@ def exits_with(
     name = context.node(node)
 
     def problem() -> str:
-        result = _run(context, name, command)
-        return "" if result.status == int(status) else _outcome(result)
+        result = query(context, name, command)
+        return "" if result.status == int(status) else outcome_text(result)
 
-    expect_no_problem(context, seconds, f"`{command}` to exit with status {status} on {name}", problem)
+    expect_no_problem(
+        context, optional_seconds(seconds), f"`{command}` to exit with status {status} on {name}", problem
+    )
 
 
 @then_now_or_within(f"the output of {COMMAND} on <node> (?P<verb>contains|does not contain) {PATTERN}")
@@ -105,12 +54,12 @@ def output_contains(
     name, is_wanted = context.node(node), verb == "contains"
 
     def problem() -> str:
-        result = _run(context, name, command)
+        result = query(context, name, command)
         is_there = re.search(pattern, result.out + result.err, re.MULTILINE) is not None
-        return "" if result.status == 0 and is_there == is_wanted else _outcome(result)
+        return "" if result.status == 0 and is_there == is_wanted else outcome_text(result)
 
     what = f'`{command}` to succeed on {name} {"with" if is_wanted else "without"} "{pattern}" in its output'
-    expect_no_problem(context, seconds, what, problem)
+    expect_no_problem(context, optional_seconds(seconds), what, problem)
 
 
 def _matching_line(context: ScenarioContext, node: str | None, pattern: str) -> LoggedLine | None:
@@ -170,7 +119,10 @@ def log_contains(context: ScenarioContext, pattern: str, node: str | None = None
         _wait_for_lines(context, name)
     try:
         expect_no_problem(
-            context, seconds, what, lambda: "" if _matching_line(context, name, pattern) else "there is none"
+            context,
+            optional_seconds(seconds),
+            what,
+            lambda: "" if _matching_line(context, name, pattern) else "there is none",
         )
     except DeadlineMissed:
         _require_all_lines(context, name)
@@ -184,7 +136,7 @@ def log_does_not_contain(context: ScenarioContext, pattern: str, node: str | Non
     context.wait_for_fault_effects()
     silent = _wait_for_lines(context, name)
     if line := _matching_line(context, name, pattern):
-        raise AssertionError(f"{line.node} logged: {line.source}: {line.line}")
+        raise CheckFailed(f"{line.node} logged: {line.source}: {line.line}")
     _require_all_lines(context, name)
     if silent:
         raise Undecided(f"the agent of {silent[0]} does not report or is behind, so its log may be incomplete")
@@ -212,4 +164,6 @@ def fail_count(
         is_met = {"exactly": actual == int(count), "at least": actual >= int(count), "at most": actual <= int(count)}
         return "" if is_met[relation] else f"it is {actual}"
 
-    expect_no_problem(context, seconds, f"the fail count of {primitive} on {name} to be {relation} {count}", problem)
+    expect_no_problem(
+        context, optional_seconds(seconds), f"the fail count of {primitive} on {name} to be {relation} {count}", problem
+    )

@@ -5,14 +5,14 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import TypeGuard
 
-from fenceline.core.errors import Undecided
+from fenceline.api.step_patterns import phrase, then
+from fenceline.core.errors import CheckFailed, Undecided
 from fenceline.judge.timeline.history import History
 from fenceline.judge.timeline.records import recovery_point
 from fenceline.model.event import Event, FaultBegin, RegisterResult, is_event
 from fenceline.model.verdict import Harm
 from fenceline.scenario.context import ScenarioContext
 from fenceline.scenario.step_requirements import detects, needs
-from fenceline.steps.patterns import phrase, then
 
 
 def _write_through_vip(context: ScenarioContext) -> Callable[[Event], TypeGuard[RegisterResult]]:
@@ -51,7 +51,7 @@ def a_replica_is_promoted(context: ScenarioContext, seconds: str) -> None:
 def is_promoted(context: ScenarioContext, node: str, seconds: str) -> None:
     name = context.node(node)
     if name == _primary_before_fault(context):
-        raise AssertionError(f"{name} cannot be promoted: it was the primary already before the fault")
+        raise CheckFailed(f"{name} cannot be promoted: it was the primary already before the fault")
     context.since_fault.expect_event(
         _write_after_fault(context, lambda writer: writer == name), float(seconds), f"a write to {name}"
     )
@@ -85,4 +85,5 @@ def rpo_at_most(context: ScenarioContext, service: str, seconds: str) -> None:
     if not point:
         raise Undecided(f"the records of {service} could not be read back")
     is_within = point["seconds"] <= float(seconds) and (float(seconds) > 0 or not point["writes"])
-    assert is_within, f"{service} lost {point['writes']} acknowledged writes in {point['seconds']:.2f} s"
+    if not is_within:
+        raise CheckFailed(f"{service} lost {point['writes']} acknowledged writes in {point['seconds']:.2f} s")

@@ -2,13 +2,14 @@
 
 from __future__ import annotations
 
+from fenceline.api.service import expect_served_by, failed_reply, only_answered_by
+from fenceline.api.step_patterns import phrase, then
 from fenceline.model.event import good_reply
 from fenceline.model.verdict import Harm
 from fenceline.observe.client import PROBE_TIMEOUT_S
 from fenceline.scenario.context import ScenarioContext
 from fenceline.scenario.step_requirements import detects
-from fenceline.steps.assertions import expect_served_by, failed_reply, only_answered_by, stays
-from fenceline.steps.patterns import phrase, then
+from fenceline.steps.assertions import stays
 
 #: For this long, every request must be answered within the client timeout.
 _STABLE_S = 1.0

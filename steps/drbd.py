@@ -7,6 +7,9 @@ from __future__ import annotations
 
 from typing import cast
 
+from fenceline.api.invariants import assert_invariant
+from fenceline.api.step_patterns import phrase, then, when
+from fenceline.core.errors import CheckFailed
 from fenceline.faults.storage.drbd import DrbdSplitBrain, is_in_sync, repair_split_brain, reports_split_brain
 from fenceline.judge import History
 from fenceline.judge.timeline.records import lost_records
@@ -15,8 +18,6 @@ from fenceline.model.verdict import Harm
 from fenceline.scenario.anchors import replica_behind
 from fenceline.scenario.context import ScenarioContext
 from fenceline.scenario.step_requirements import detects, needs
-from fenceline.steps.assertions import assert_invariant
-from fenceline.steps.patterns import phrase, then, when
 
 _DRBD = r'"(?P<drbd>[^"]+)"'
 
@@ -129,7 +130,8 @@ def is_outdated(context: ScenarioContext, drbd: str, node: str, seconds: str) ->
 
 
 def _read_lost_records(context: ScenarioContext, service: str) -> list[Request]:
-    assert context.cluster.append_client.read_back(service), f"the records of {service} could not be read"
+    if not context.cluster.append_client.read_back(service):
+        raise CheckFailed(f"the records of {service} could not be read")
     lost = lost_records(History(context.run.log.events(), context.cluster.topology), service)
     context.progress(f"{len(lost)} acknowledged records of {service} are lost")
     return lost
@@ -140,7 +142,8 @@ def _read_lost_records(context: ScenarioContext, service: str) -> list[Request]:
 @detects(Harm.DATA_LOSS)
 def lost_at_most(context: ScenarioContext, count: str, service: str) -> None:
     lost = _read_lost_records(context, service)
-    assert len(lost) <= int(count), f"{len(lost)} acknowledged records of {service} are lost, at most {count} may be"
+    if len(lost) > int(count):
+        raise CheckFailed(f"{len(lost)} acknowledged records of {service} are lost, at most {count} may be")
     assert_invariant(context, "durability")
 
 
@@ -148,5 +151,7 @@ def lost_at_most(context: ScenarioContext, count: str, service: str) -> None:
 def lost_by(context: ScenarioContext, service: str, node: str) -> None:
     name, lost = context.node(node), _read_lost_records(context, service)
     others = sorted({str(event.sender) for event in lost} - {name})
-    assert lost, f"no acknowledged record of {service} is lost"
-    assert not others, f"of {len(lost)} lost records of {service} some were acknowledged by {', '.join(others)}"
+    if not lost:
+        raise CheckFailed(f"no acknowledged record of {service} is lost")
+    if others:
+        raise CheckFailed(f"of {len(lost)} lost records of {service} some were acknowledged by {', '.join(others)}")

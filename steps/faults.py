@@ -11,6 +11,8 @@ import string
 from collections.abc import Callable, Iterator
 from typing import Any, cast
 
+from fenceline.api.step_parsers import SynonymParser
+from fenceline.api.step_patterns import NUMBER, given, networks, placeholder_pattern, when
 from fenceline.core.errors import FaultError
 from fenceline.faults import FAULTS, Fault
 from fenceline.faults.base import make_fault
@@ -18,8 +20,6 @@ from fenceline.faults.compatibility import incompatibility, need_templates
 from fenceline.faults.parameters import NETWORK, types_of
 from fenceline.faults.step_text import StepText
 from fenceline.scenario.context import ScenarioContext
-from fenceline.steps.parsers import SynonymParser
-from fenceline.steps.patterns import NUMBER, given, networks, placeholder_pattern, when
 
 _DECORATORS = {"given": given, "when": when}
 

@@ -4,18 +4,18 @@ from __future__ import annotations
 
 from collections.abc import Callable
 
+from fenceline.api.scenario import Scenario
+from fenceline.api.step_patterns import then
 from fenceline.judge.registry import Invariant, all_invariants
 from fenceline.scenario.context import ScenarioContext
 from fenceline.scenario.step_requirements import needs
-from fenceline.steps.assertions import assert_invariant
-from fenceline.steps.patterns import then
 
 
 def invariant_step(invariant: Invariant) -> Callable[[ScenarioContext], None]:
     """Return a step function that asserts that an invariant holds."""
 
     def step(context: ScenarioContext) -> None:
-        assert_invariant(context, invariant.name, may_be_vacuous=invariant.may_be_vacuous)
+        Scenario(context).expect_invariant(invariant.name)
 
     step.__module__, step.__name__ = __name__, invariant.name
     return needs(*invariant.needs)(step)

@@ -2,10 +2,11 @@
 
 from __future__ import annotations
 
+from fenceline.api.step_patterns import phrase, then
+from fenceline.core.errors import CheckFailed
 from fenceline.model.event import DuplicateAddress, is_event
 from fenceline.scenario.context import ScenarioContext
 from fenceline.scenario.step_requirements import needs
-from fenceline.steps.patterns import phrase, then
 
 
 @then(phrase("duplicate address detection fails on <node> within <seconds>"))
@@ -20,4 +21,5 @@ def detection_fails(context: ScenarioContext, node: str, seconds: str) -> None:
 def detection_never_failed(context: ScenarioContext) -> None:
     context.wait_for_fault_effects()
     failure = next(filter(is_event(DuplicateAddress), context.run.log.events()), None)
-    assert failure is None, f"{failure.node} could not use {failure.ip}, because another host had it"
+    if failure is not None:
+        raise CheckFailed(f"{failure.node} could not use {failure.ip}, because another host had it")

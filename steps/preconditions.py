@@ -4,12 +4,11 @@ from __future__ import annotations
 
 import yaml
 
+from fenceline.api.scenario import Scenario
+from fenceline.api.step_patterns import given, phrase
 from fenceline.core.errors import FaultError
-from fenceline.judge.registry import INVARIANTS
 from fenceline.model.documents import parse_yaml
-from fenceline.model.event import Expectation
 from fenceline.scenario.context import ScenarioContext
-from fenceline.steps.patterns import given, phrase
 
 
 @given(phrase(r'the topology "(?P<topology>[^"]+)" is up and <service> is answering'))
@@ -30,21 +29,14 @@ def changed_topology_is_up(context: ScenarioContext, topology: str, service: str
 
 @given(phrase(r'the invariant "(?P<invariant>[^"]+)" is expected to be violated'))
 def violation_expected(context: ScenarioContext, invariant: str) -> None:
-    _expect_violation(context, invariant)
+    Scenario(context).declare_violation(invariant)
 
 
 @given(phrase(r'the invariant "(?P<invariant>[^"]+)" may also be violated'))
 def violation_allowed(context: ScenarioContext, invariant: str) -> None:
-    """Allow a violation that a seeded defect causes only in some runs, depending on timing."""
-    _expect_violation(context, invariant, always=False)
-
-
-def _expect_violation(context: ScenarioContext, invariant: str, always: bool = True) -> None:
-    if invariant not in INVARIANTS:
-        raise FaultError(INVARIANTS.unknown_message(invariant))
-    context.run.log.add(Expectation(invariant=invariant, always=always))
+    Scenario(context).declare_violation(invariant, required=False)
 
 
 @given(phrase(r"an outage of <service> is expected: (?P<why>.+)"))
 def outage_expected(context: ScenarioContext, service: str, why: str) -> None:
-    context.run.log.add(Expectation(outage=service, why=why))
+    Scenario(context).declare_outage(why, service=service)

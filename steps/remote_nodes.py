@@ -4,10 +4,10 @@ from __future__ import annotations
 
 from typing import cast
 
+from fenceline.api.step_patterns import phrase, then, when
 from fenceline.faults.base import OnNode
 from fenceline.scenario.context import ScenarioContext
 from fenceline.scenario.step_requirements import injects
-from fenceline.steps.patterns import phrase, then, when
 
 
 @when(phrase(r"the member with the connection to <node> goes into standby"))

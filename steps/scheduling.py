@@ -10,10 +10,10 @@ from typing import Any
 
 from pytest_bdd.steps import step_function_context_registry
 
+from fenceline.api.step_patterns import given, phrase, when
 from fenceline.core.errors import FaultError
 from fenceline.scenario.context import ScenarioContext
 from fenceline.scenario.sweep_step import arm_sweep
-from fenceline.steps.patterns import given, phrase, when
 
 
 def step_for(context: ScenarioContext, text: str) -> Callable[[], Any]:

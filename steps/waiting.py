@@ -2,8 +2,9 @@
 
 from __future__ import annotations
 
+from fenceline.api.scenario import Scenario
+from fenceline.api.step_patterns import given, phrase, then, when
 from fenceline.scenario.context import ScenarioContext
-from fenceline.steps.patterns import given, phrase, then, when
 
 
 @given(phrase(r"<seconds> pass"))
@@ -13,8 +14,7 @@ from fenceline.steps.patterns import given, phrase, then, when
 @then(phrase(r"<seconds> pass"))
 @then(phrase(r"<seconds> passes"))
 def time_passes(context: ScenarioContext, seconds: str) -> None:
-    """Wait without asserting anything. Deadlines still count from the last fault."""
-    context.clock.sleep(float(seconds))
+    Scenario(context).sleep(float(seconds))
 
 
 @when(phrase(r"the fault is over"))

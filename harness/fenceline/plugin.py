@@ -12,7 +12,7 @@ import sys
 import threading
 from collections.abc import Callable, Generator, Iterator
 from pathlib import Path
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, cast
 
 import pytest
 from _pytest.runner import runtestprotocol
@@ -26,16 +26,24 @@ from fenceline.core.disk_space import (
     reporting_full_disk,
     require_space,
 )
-from fenceline.core.errors import ClusterSilent, FencelineError, HostError, Undecided
+from fenceline.core.errors import CheckFailed, FencelineError, HostError
 from fenceline.core.lock import mark_in_use
 from fenceline.core.project import KEEP_DAYS_INI
 from fenceline.core.repetition import REPETITION_PARAMETER, repetition_seed
 from fenceline.machines.supported_host import platform_problem, require_supported_host
-from fenceline.model.event import Step
 from fenceline.model.verdict import Verdict
-from fenceline.scenario.feature_file import FeatureFile, collect, group_by_cluster
+from fenceline.scenario.feature_file import FeatureFile, collect, group_by_cluster, steps_of
 from fenceline.scenario.gates import Gate, GateChecker, gates_of, option_gates
-from fenceline.scenario.names import CONTEXT_FIXTURE, GATE, REPEAT, REPEAT_TAG
+from fenceline.scenario.names import (
+    CONTEXT_FIXTURE,
+    FENCELINE,
+    GATE,
+    REPEAT,
+    REPEAT_TAG,
+    is_scenario,
+    marker_option,
+    title_of,
+)
 from fenceline.scenario.options import (
     ATTACH,
     FEATURES_INI,
@@ -56,18 +64,20 @@ from fenceline.scenario.result_output import (
     reraise_interrupt,
     show_failure_text,
 )
-from fenceline.scenario.session_summary import RUN_FOLDER, SessionSummary
+from fenceline.scenario.session_summary import IS_SCENARIO, RUN_FOLDER, SessionSummary
 
 if TYPE_CHECKING:
-    from pytest_bdd.parser import Scenario
-    from pytest_bdd.parser import Step as GherkinStep
+    from pytest_bdd.parser import Scenario as GherkinScenario
+    from pytest_bdd.parser import Step
 
+    from fenceline.api.scenario import Scenario
     from fenceline.faults.requirements import Environment
     from fenceline.scenario.context import ScenarioContext
     from fenceline.scenario.pool import ClusterPool
 
-#: The feature tags that Fenceline interprets.
+#: The Python API's marker, and the feature tags that Fenceline interprets.
 _MARKERS = (
+    f"{FENCELINE}(*topologies, service=None, changes=None, repeat=1, gates=()): run the test on each topology",
     f"{REPEAT}(N): run the scenario N times",
     f"{GATE}(gate): a limit for a percentile of the failover time, from a tag such as @p95(10s)",
     "acceptance: a generated scenario: what the cluster must survive",
@@ -75,13 +85,15 @@ _MARKERS = (
     "control: a known_bad scenario without its defect; every invariant must hold",
 )
 
+_MARKER_OPTIONS = "service", "changes", "repeat", "gates"
+_HAS_SCENARIOS = "fenceline_has_scenarios"  # the channel on which an xdist worker tells its controller so
 _ID_SUFFIX = "fenceline_id_suffix"
 _SWEEP_POINTS = "fenceline_sweep_points"  # the report's attribute that brings _POINTS back from a forked process
 _CONTEXT: pytest.StashKey[ScenarioContext] = pytest.StashKey()
 _POOL: pytest.StashKey[ClusterPool] = pytest.StashKey()
 _FAULT_ENVIRONMENT: pytest.StashKey[Environment] = pytest.StashKey()
 _WORKER_EXIT_TIMEOUT_S = 180  # xdist's default of 10 s is too short to judge a run and take its cluster down
-_WORKERS = pytest.StashKey[list[subprocess.Popen]]()  # the xdist workers that have features
+_WORKERS = pytest.StashKey[list[subprocess.Popen]]()  # the xdist workers that have scenarios
 # A scenario with a sweep step ("at every moment between A and B: STEP") is rerun once for each injection point, a time
 # (ns) at which to run STEP. These are all its points, and that of the current rerun: see fenceline.scenario.sweep_step.
 _POINTS, _POINT = pytest.StashKey[list[int]](), pytest.StashKey[int]()
@@ -117,9 +129,7 @@ def pytest_configure(config: pytest.Config) -> None:
         from fenceline.report.allure_bridge import AllureBridge
 
         history = None if is_remote_worker else lambda: history_file(config, _runs_dir(config))
-        config.pluginmanager.register(
-            AllureBridge(config, lambda item: isinstance(item.parent, FeatureFile), history), "fenceline-allure"
-        )
+        config.pluginmanager.register(AllureBridge(config, is_scenario, history), "fenceline-allure")
     _check_attach_options(config)
     option_gates(config)  # report a malformed one now
     summary = SessionSummary()
@@ -232,15 +242,24 @@ def pytest_collect_file(file_path: Path, parent: pytest.Collector) -> FeatureFil
 
 @pytest.hookimpl(trylast=True)  # the repetition's number must follow the Examples values in the test id
 def pytest_generate_tests(metafunc: pytest.Metafunc) -> None:
-    """Repeat each scenario as often as ``--fenceline-repeat N``, or else its tag ``@repeat(N)``, says.
+    """Run a test on each topology of its marker, and as often as ``--fenceline-repeat N``, or else the test, says.
 
     A percentile gate may require more. The repetitions reuse one cluster. In virtual time each has its own simulation
     and seed.
     """
-    tag = metafunc.definition.get_closest_marker(REPEAT)
-    count = option(metafunc.config, "repeat") or (tag.args[0] if tag else 1)
-    count = max([count, *(gate.min_runs for gate in gates_of(metafunc.definition))])
-    if count > 1 and isinstance(metafunc.definition.parent, FeatureFile):
+    definition = metafunc.definition
+    if not is_scenario(definition):
+        return
+    if (
+        (marker := definition.get_closest_marker(FENCELINE))
+        and len(marker.args) > 1
+        and FENCELINE in metafunc.fixturenames
+    ):
+        metafunc.parametrize(FENCELINE, marker.args, indirect=True)
+    tag = definition.get_closest_marker(REPEAT)
+    count = option(metafunc.config, "repeat") or marker_option(definition, "repeat") or (tag.args[0] if tag else 1)
+    count = max([count, *(gate.min_runs for gate in gates_of(definition))])
+    if count > 1:
         metafunc.fixturenames.append(REPETITION_PARAMETER)
         metafunc.parametrize(REPETITION_PARAMETER, range(1, count + 1))
 
@@ -262,14 +281,19 @@ def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item
     """Group the scenarios by cluster, and skip those that are tagged for another driver."""
     from fenceline.machines.drivers import DRIVERS, resolve_driver_name
 
-    features = [item for item in items if isinstance(item.parent, FeatureFile)]
-    if not features:
+    scenarios = list(filter(is_scenario, items))
+    if not scenarios:
         return
+    if problem := next(filter(None, map(_marker_problem, scenarios)), None):
+        raise pytest.UsageError(f"fenceline: {problem}")
+    if channel := getattr(config, "workerinput", {}).get(_HAS_SCENARIOS):
+        channel.send(True)
+    escape_terminal_output(config)
     _end_on_sigterm(config)
-    GateChecker.announce(features)
+    GateChecker.announce(scenarios)
     items[:] = group_by_cluster(items)
     driver = option(config, "driver")
-    for item in features:
+    for item in scenarios:
         for needed in DRIVERS:
             if item.get_closest_marker(needed):
                 chosen = resolve_driver_name(driver, option(config, "libvirt-uri"))
@@ -279,6 +303,20 @@ def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item
                             reason=f"needs machines of the {needed} driver: --fenceline-driver={needed} (now: {chosen})"
                         )
                     )
+
+
+def _marker_problem(item: pytest.Item) -> str | None:
+    """Return what is wrong with the way in which a test in Python uses the marker and the fixture, or None."""
+    marker, has_fixture = item.get_closest_marker(FENCELINE), FENCELINE in getattr(item, "fixturenames", ())
+    where = f"{item.location[0]}:{(item.location[1] or 0) + 1}: {item.name}"
+    topologies = marker.args if marker else ()
+    if has_fixture and not (topologies and all(isinstance(name, str) for name in topologies)):
+        return f'{where} needs a topology: add @pytest.mark.{FENCELINE}("TOPOLOGY")'
+    if topologies and not has_fixture:
+        return f"{where} would not use its topology: give it the parameter `{FENCELINE}`"
+    if unknown := sorted({key for each in item.iter_markers(FENCELINE) for key in each.kwargs} - {*_MARKER_OPTIONS}):
+        return f"{where}: the marker has no option {unknown[0]!r}; there are {', '.join(_MARKER_OPTIONS)}"
+    return None
 
 
 @pytest.hookimpl(tryfirst=True)
@@ -294,7 +332,7 @@ def pytest_runtestloop(session: pytest.Session) -> None:
     if (
         not session.config.option.collectonly
         and not hasattr(session.config, "workerinput")
-        and any(isinstance(item.parent, FeatureFile) for item in session.items)
+        and any(map(is_scenario, session.items))
     ):
         _check_host(session.config)
         _enter_user_namespace(session.config)
@@ -336,11 +374,20 @@ def _enter_user_namespace(config: pytest.Config) -> None:
 
 
 @pytest.hookimpl(optionalhook=True)
-def pytest_xdist_node_collection_finished(node: Any, ids: list[str]) -> None:
+def pytest_configure_node(node: Any) -> None:
+    """Let an xdist worker say whether it has scenarios. The controller gets only their ids."""
+    node.fenceline_messages = []
+    node.workerinput[_HAS_SCENARIOS] = channel = node.gateway.newchannel()
+    channel.setcallback(node.fenceline_messages.append)
+
+
+@pytest.hookimpl(optionalhook=True)
+def pytest_xdist_node_collection_finished(node: Any) -> None:
     """Make the xdist controller, which collects nothing itself, wait for its workers to clean up."""
     if node.config.getini(FEATURES_INI):  # a feature that cannot be collected has no id
         escape_terminal_output(node.config)
-    if any(".feature::" in test_id for test_id in ids):
+    if node.fenceline_messages:
+        escape_terminal_output(node.config)
         _check_host(node.config)
         _end_on_sigterm(node.config)
         node.nodemanager.EXIT_TIMEOUT = _WORKER_EXIT_TIMEOUT_S
@@ -420,8 +467,10 @@ def fenceline_context(request: pytest.FixtureRequest, fenceline_pool: ClusterPoo
 
     config, repetition = request.config, repetition_of(request.node)
     # Allure's labels are marks too. They would make the log depend on --alluredir, and a replay diverge.
-    tags = tuple(sorted(mark.name for mark in request.node.iter_markers() if mark.name != "allure_label"))
-    title = (request.node.function.__doc__ or "").partition(": ")[2] or request.node.name
+    tags = tuple(
+        sorted(mark.name for mark in request.node.iter_markers() if mark.name not in ("allure_label", FENCELINE))
+    )
+    title = title_of(request.node)
     info = RunInfo(
         title,
         request.node.nodeid,
@@ -441,6 +490,10 @@ def fenceline_context(request: pytest.FixtureRequest, fenceline_pool: ClusterPoo
     request.node.stash[_CONTEXT] = context
     request.node.stash[FAILURE_TEXT] = ""  # the reruns of a sweep share the item
     yield context
+    if context.run.topology is not None and not context.is_finished:
+        # The judge knows nothing of how such a test ended.
+        context.finish(FencelineError("the test is no plain pytest function, so its result is unknown"))
+        request.addfinalizer(lambda: pytest.fail(f"{title} cannot be judged: write it as a plain pytest function"))
     if context.has_cluster and request.node.stash[FAILURE_TEXT] and option(config, "keep-on-failure"):
         from fenceline.lab.kept_cluster import keep_until_down
 
@@ -456,10 +509,45 @@ def fenceline_context(request: pytest.FixtureRequest, fenceline_pool: ClusterPoo
         request.session.shouldfail = f"fenceline: the run is stopped, because {fenceline_pool.stop_reason}"
 
 
+@pytest.fixture(name=FENCELINE)
+def scenario_fixture(request: pytest.FixtureRequest, fenceline_context: ScenarioContext) -> Scenario:
+    """A healthy cluster of the topology that the test's marker ``fenceline`` names."""
+    from fenceline.api.scenario import Scenario
+
+    marker = request.node.get_closest_marker(FENCELINE)
+    if not (marker and marker.args):  # a step definition has asked for it
+        return Scenario(fenceline_context)
+    topology = getattr(request, "param", marker.args[0])
+
+    def bring_up() -> None:
+        with fenceline_context.steps.running("given", f'Given the topology "{topology}" is up'):
+            service, changes = marker_option(request.node, "service"), marker_option(request.node, "changes")
+            fenceline_context.bring_up(topology, service, changes)
+
+    return Scenario(fenceline_context, bring_up)
+
+
+@pytest.hookimpl(wrapper=True)
+def pytest_runtest_setup(item: pytest.Item) -> Generator[None]:
+    """Skip a scenario that must not run. Judge its run if a fixture fails on the cluster."""
+    __tracebackhide__ = True
+    if is_scenario(item) and title_of(item) in option(item.config, "exclude"):
+        item.add_marker(pytest.mark.skip(reason="--fenceline-exclude"))
+    if is_scenario(item) and _is_attached(item.config) and not steps_of(item):
+        reason = "a real cluster runs only Gherkin scenarios, whose faults can be shown before the first is injected"
+        item.add_marker(pytest.mark.skip(reason=reason))
+    try:
+        return (yield)
+    except BaseException as error:
+        if _CONTEXT in item.stash and not item.stash[_CONTEXT].is_finished:
+            _conclude(item, error)
+        raise
+
+
 @pytest.hookimpl(specname="pytest_runtest_protocol")
 def pytest_runtest_protocol_from_template(item: pytest.Item, nextitem: pytest.Item | None) -> bool | None:
     """Run a scenario in virtual time, from a template if that saves time."""
-    if not (isinstance(item.parent, FeatureFile) and _is_simulated(item.config)):
+    if not (is_scenario(item) and _is_simulated(item.config)):
         return None
     item.ihook.pytest_runtest_logstart(nodeid=item.nodeid, location=item.location)
     _run_simulated(item, nextitem)
@@ -503,7 +591,7 @@ def pytest_runtestloop_on_full_disk(session: pytest.Session) -> Generator[None, 
     try:
         return (yield)
     except OSError as error:
-        if not (is_caused_by_full_disk(error) and _has_features(session)):
+        if not (is_caused_by_full_disk(error) and _has_scenarios(session)):
             raise
         _stop_for_full_disk(session, Path(error.filename or _runs_dir(session.config)))
         raise session.Failed(session.shouldfail) from error
@@ -517,15 +605,15 @@ def pytest_sessionfinish(session: pytest.Session) -> Generator[None]:
     try:
         return (yield)
     except OSError as error:
-        if not (is_caused_by_full_disk(error) and _has_features(session)):
+        if not (is_caused_by_full_disk(error) and _has_scenarios(session)):
             raise
         _stop_for_full_disk(session, Path(error.filename or session.config.rootpath))
         session.exitstatus = session.exitstatus or pytest.ExitCode.TESTS_FAILED
         return None
 
 
-def _has_features(session: pytest.Session) -> bool:
-    return _WORKERS in session.config.stash or any(isinstance(item.parent, FeatureFile) for item in session.items)
+def _has_scenarios(session: pytest.Session) -> bool:
+    return _WORKERS in session.config.stash or any(map(is_scenario, session.items))
 
 
 def _stop_for_full_disk(session: pytest.Session, folder: Path) -> None:
@@ -549,18 +637,20 @@ def pytest_runtest_makereport(
 
     Report a full disk in one line, and end the session."""
     report = yield
-    if call.when == "call" and (context := item.stash.get(_CONTEXT, None)) and context.run.judgement:
+    context = item.stash.get(_CONTEXT, None)
+    if is_scenario(item):
+        setattr(report, IS_SCENARIO, True)
+    if context and context.run.judgement and (call.when == "call" or (call.when == "setup" and call.excinfo)):
         setattr(report, RUN_FOLDER, str(context.run.folder))
+    if (
+        context and not context.is_finished and call.excinfo and report.failed
+    ):  # a subtest, after which the test goes on
+        context.record_error(call.excinfo.value)
     if call.when == "call" and _POINTS in item.stash and _POINT not in item.stash:
         setattr(report, _SWEEP_POINTS, item.stash[_POINTS])
     if report.failed and call.when == "call" and call.excinfo:
         show_failure_text(item, report, call.excinfo.value)
-    if (
-        report.failed
-        and call.excinfo
-        and isinstance(item.parent, FeatureFile)
-        and _hit_full_disk(item, call.excinfo.value)
-    ):
+    if report.failed and call.excinfo and is_scenario(item) and _hit_full_disk(item, call.excinfo.value):
         report.longrepr = f"BROKEN: {DiskFullError(_runs_dir(item.config))}"
         _stop_for_full_disk(item.session, _runs_dir(item.config))
     if (point := item.stash.get(_POINT, None)) is not None:
@@ -592,48 +682,58 @@ def pytest_report_from_serializable(config: pytest.Config, data: dict[str, Any])
 
 @pytest.hookimpl(wrapper=True)
 def pytest_pyfunc_call(pyfuncitem: pytest.Function) -> Generator[None, object, object]:
-    """Judge the run after a scenario's steps. The verdict decides the test, but a step's own error is raised first."""
-    error: BaseException | None = None
-    result = None
+    """Judge the run after a scenario's steps."""
+    __tracebackhide__ = True
     try:
+        if _CONTEXT in pyfuncitem.stash and FENCELINE in pyfuncitem.funcargs:
+            cast("Scenario", pyfuncitem.funcargs[FENCELINE])._started()
         result = yield
-    except BaseException as caught:
-        error = caught
-    context = pyfuncitem.stash.get(_CONTEXT, None)
-    if context is None:
-        if error is not None:
-            raise error
-        return result
+    except BaseException as error:
+        if _CONTEXT in pyfuncitem.stash:
+            _conclude(pyfuncitem, error)
+        raise
+    if _CONTEXT in pyfuncitem.stash:
+        _conclude(pyfuncitem, None)
+    return result
+
+
+def _conclude(item: pytest.Item, error: BaseException | None) -> None:
+    """Judge and report the run of ``item``, which raised ``error``.
+
+    Raises:
+        InvariantViolated, NotJudged: If the run did not pass, unless ``error`` fails the test already.
+    """
+    context = item.stash[_CONTEXT]
     try:
         judgement = context.finish(error)
     except Exception as failure:
         if error is None:
             raise
         error.add_note(f"and the run could not be judged: {failure!r}")
-        raise error from None
-    if judgement is not None:
-        failed = error is not None or judgement.verdict is not Verdict.PASS
-        try:
-            report_result(pyfuncitem, context, judgement, failed)
-        except Exception as failure:  # a reporting error must hide neither the verdict nor the step's error
-            reraise_interrupt(failure)
-            context.pool.progress.notice(f"the result could not be reported: {failure!r}")
-    if error is not None:
-        raise error
+        return
+    if judgement is None:
+        return
+    try:
+        report_result(item, context, judgement, error is not None or judgement.verdict is not Verdict.PASS)
+    except Exception as failure:  # a reporting error must hide neither the verdict nor the step's error
+        reraise_interrupt(failure)
+        context.pool.progress.notice(f"the result could not be reported: {failure!r}")
+    is_skipped = isinstance(error, pytest.skip.Exception | pytest.xfail.Exception)
+    if error is not None and not (is_skipped and judgement.verdict in (Verdict.FAIL, Verdict.BROKEN)):
+        return
     if context.sweep_range is not None and context.run.info.point_ns is None:
         from fenceline.judge.verdict import load_run
 
-        pyfuncitem.stash[_POINTS] = context.sweep_range.points(load_run(context.run.folder)[0])
-    if judgement is not None and judgement.verdict is not Verdict.PASS:
+        item.stash[_POINTS] = context.sweep_range.points(load_run(context.run.folder)[0])
+    if judgement.verdict is not Verdict.PASS:
         error_class = InvariantViolated if judgement.verdict is Verdict.FAIL else NotJudged
         raise error_class(
             f"verdict {judgement.verdict}: {judgement.reason}\n"
             f"run folder: {context.run.folder}; judge it again: fenceline judge {context.run.folder}"
         )
-    return result
 
 
-class InvariantViolated(AssertionError):
+class InvariantViolated(CheckFailed):
     """The verdict is FAIL."""
 
 
@@ -641,11 +741,9 @@ class NotJudged(FencelineError):
     """The verdict is UNKNOWN, INVALID or BROKEN, so the run says nothing about the cluster."""
 
 
-def pytest_bdd_before_scenario(request: pytest.FixtureRequest, scenario: Scenario) -> None:
+def pytest_bdd_before_scenario(request: pytest.FixtureRequest, scenario: GherkinScenario) -> None:
     # create the context now, so that the first step is shown and recorded like the others
-    if isinstance(request.node.parent, FeatureFile):
-        if scenario.name in option(request.config, "exclude"):
-            pytest.skip("--fenceline-exclude")
+    if is_scenario(request.node):
         if _is_attached(request.config):
             _prepare_attached_cluster(request, scenario)
         else:
@@ -660,7 +758,7 @@ def _show_file_name_again(config: pytest.Config) -> None:
         reporter.currentfspath = None
 
 
-def _prepare_attached_cluster(request: pytest.FixtureRequest, scenario: Scenario) -> None:
+def _prepare_attached_cluster(request: pytest.FixtureRequest, scenario: GherkinScenario) -> None:
     """Make the attached cluster ready for ``scenario``, or skip that. End the session if the cluster is not ready."""
     from fenceline.model.load import TopologyError
     from fenceline.scenario.live_consent import require_consent
@@ -685,7 +783,7 @@ def _prepare_attached_cluster(request: pytest.FixtureRequest, scenario: Scenario
         pytest.skip("the cluster is not ready")
 
 
-def _check_fault_requirements(config: pytest.Config, scenario: Scenario) -> None:
+def _check_fault_requirements(config: pytest.Config, scenario: GherkinScenario) -> None:
     """Check, before anything is built, that this host can inject all faults of ``scenario``.
 
     Raises:
@@ -708,40 +806,24 @@ def _check_fault_requirements(config: pytest.Config, scenario: Scenario) -> None
         raise NotJudged("; ".join(problems))
 
 
-def pytest_bdd_before_step(request: pytest.FixtureRequest, step: GherkinStep) -> None:
-    _record_step(request, step, "begin")
+def pytest_bdd_before_step(request: pytest.FixtureRequest, step: Step) -> None:
+    if context := request.node.stash.get(_CONTEXT, None):
+        context.steps.begin(step.type, _text_of(step))
 
 
-def pytest_bdd_after_step(request: pytest.FixtureRequest, step: GherkinStep) -> None:
-    _record_step(request, step, "passed")
+def pytest_bdd_after_step(request: pytest.FixtureRequest, step: Step) -> None:
+    if context := request.node.stash.get(_CONTEXT, None):
+        context.steps.end(_text_of(step))
 
 
 def pytest_bdd_step_error(
-    request: pytest.FixtureRequest, step: GherkinStep, step_func: Callable, exception: BaseException
+    request: pytest.FixtureRequest, step: Step, step_func: Callable, exception: BaseException
 ) -> None:
     from fenceline.scenario.step_requirements import detected_harm
 
-    # Only a failed assertion is the cluster's failure. Other errors reach the judge as the events `broken` and
-    # `fault.unconfirmed`. If the cluster did not answer, the judge decides whether that lasted too long.
-    if isinstance(exception, AssertionError):
-        status = "failed"
-    elif isinstance(exception, (ClusterSilent, Undecided)):
-        status = "undecided"
-    else:
-        status = "error"
-    # pytest appends the values of the failed expression to the message of an assert statement.
-    _record_step(request, step, status, str(exception).partition("\nassert ")[0], harm=detected_harm(step_func))
+    if context := request.node.stash.get(_CONTEXT, None):
+        context.steps.end(_text_of(step), exception, detected_harm(step_func))
 
 
-def _record_step(
-    request: pytest.FixtureRequest, step: GherkinStep, status: str, error: str | None = None, harm: str | None = None
-) -> None:
-    context = request.node.stash.get(_CONTEXT, None)
-    if context is None:
-        return
-    if context.run.topology is not None:  # until the run begins, the log is that of an earlier run or of a template
-        text = f"{step.keyword} {step.name}".strip()
-        context.run.log.add(Step(text=text, status=status, error=error, harm=harm))
-    if status == "begin":
-        context.moments.mark_step_start(step.type)
-        context.progress(f"{step.keyword} {step.name}")
+def _text_of(step: Step) -> str:
+    return f"{step.keyword} {step.name}".strip()

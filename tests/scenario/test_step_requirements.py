@@ -5,12 +5,12 @@ from types import SimpleNamespace
 import pytest
 from pytest_bdd import parsers
 
+from fenceline.api.step_patterns import _with_context_fixture, phrase, then
 from fenceline.core.errors import FaultError
 from fenceline.model.load import load_topology
 from fenceline.scenario.static_context import StaticContext
 from fenceline.scenario.step_requirements import _unknown_reference, needs, required_capabilities
 from fenceline.stacks.capabilities import capabilities_of, missing_capabilities_reason, packet_kinds
-from fenceline.steps.patterns import _with_context_fixture, phrase, then
 
 FEATURE = """Feature: f
   Scenario: s

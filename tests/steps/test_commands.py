@@ -7,6 +7,7 @@ from types import SimpleNamespace
 
 import pytest
 
+from fenceline.api.step_patterns import check_arguments
 from fenceline.core.errors import ClusterError, FaultError, Undecided
 from fenceline.judge import History, judge
 from fenceline.judge.exemptions.scenario import manual_changes
@@ -18,7 +19,6 @@ from fenceline.scenario.feature_checks import _misspelling_hint, step_definition
 from fenceline.scenario.manual_actions import manual_action
 from fenceline.scenario.step_requirements import matches
 from fenceline.steps import commands, failover
-from fenceline.steps.patterns import check_arguments
 from tests.judge import logs
 from tests.steps.colours import SOON, A, B, fault_was, green, red
 

@@ -9,11 +9,11 @@ import pytest
 from pytest_bdd.feature import get_feature
 from pytest_bdd.steps import step_function_context_registry
 
+from fenceline.api.step_patterns import phrase
 from fenceline.core.errors import ClusterError, FaultError, Timeout
 from fenceline.machines.protocol import Power
 from fenceline.scenario.feature_checks import step_problems, title_problems
 from fenceline.steps import actions, faults, preconditions  # noqa: F401 - importing a module registers its steps
-from fenceline.steps.patterns import phrase
 from fenceline.steps.scheduling import step_for
 
 FEATURES = Path(__file__).parents[2] / "features"

@@ -91,6 +91,10 @@ class CommandIgnored(FaultError):
     """The cluster refused a valid command, or did not carry it out. The judge decides whose failure that is."""
 
 
+class CheckFailed(AssertionError):
+    """The cluster did not do what a step requires. Any other ``AssertionError`` inside Fenceline is a bug."""
+
+
 class Undecided(FencelineError):
     """A step's condition could only be observed too late to decide it. The verdict is UNKNOWN."""
 

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import os
+import re
 from collections.abc import Callable
 from dataclasses import dataclass
 from pathlib import Path
@@ -172,8 +173,8 @@ def run_again(
     # "origin" says where the run came from. For a scenario, it is pytest's test id.
     if missing := [key for key in ("origin", "seed") if saved.facts.get(key) is None]:
         raise NotReplayableError(f"{saved.folder / 'run.json'} has no {missing[0]}: run the scenario again")
-    file = run_file(saved.folder, SCHEDULE_FILE)
-    if file.is_file() and ".feature::" not in saved.facts["origin"]:  # a scenario's chaos step saves a schedule too
+    file, is_test = run_file(saved.folder, SCHEDULE_FILE), re.search(r"\.(feature|py)::", saved.facts["origin"])
+    if file.is_file() and not is_test:  # a scenario's chaos step saves a schedule too
         schedule = load_schedule(file)
         check_topology_path(schedule, file, project.topologies)
         with episode_runner(scratch, project, saved.driver, None, None, log_progress) as runner:
@@ -196,13 +197,14 @@ def feature_file(file: str, project: Project, folder: Path) -> Path:
 def _trusted_feature(file: str, project: Project, folder: Path) -> Path:
     """Return the absolute path of the run's feature. pytest executes the conftest.py and pytest.ini on that path."""
     path = feature_file(file, project, folder)
-    if path.suffix != ".feature" or not os.path.isfile(path):
+    if path.suffix not in (".feature", ".py") or not os.path.isfile(path):
         raise NotReplayableError(
             f"{folder / 'run.json'}: origin: the feature {file!r} is not there: call this in the "
             "project that it belongs to"
         )
     path = Path(os.path.abspath(path))
-    feature_folders = [project.root / name for name in ("features", *ini_words(project.root, FEATURES_INI))]
+    names = "features", "tests", *ini_words(project.root, FEATURES_INI)
+    feature_folders = [project.root / name for name in names]
     is_project_feature = any(
         path.is_relative_to(os.path.abspath(known)) for known in (*feature_folders, shipped("features"))
     )

@@ -31,7 +31,7 @@ from allure_pytest.utils import get_status, get_status_details
 
 from fenceline.core.distribution import DISTRIBUTION
 from fenceline.core.repetition import REPETITION_PARAMETER, repetition_seed
-from fenceline.model.run_folder import read_run_facts
+from fenceline.model.run_folder import read_run_facts, without_repetition
 from fenceline.model.verdict import Judgement, Verdict, time_scale_text
 from fenceline.report import history
 from fenceline.report.allure_metadata import GATE_CHECK, with_category, write_metadata
@@ -194,33 +194,22 @@ class AllureBridge:
 
     @_never_raises
     def _describe(self, item: pytest.Item) -> None:
-        template, reporter = self._template_of(item), self.reporter
-        result = reporter.get_test(None) if reporter and template else None
+        result = current_test() if self.concerns(item) else None
         if result is None:
             return
         result.labels.append(Label(RUN_LABEL, "scenario"))
         arguments = getattr(getattr(item, "callspec", None), "params", {})
         row, repetition = dict(arguments.get(EXAMPLE) or {}), arguments.get(REPETITION_PARAMETER)
-        scenario = template.render(row)
-        # The rows of one outline need distinct names.
-        distinct = scenario.name != template.name or not row
-        result.name = scenario.name if distinct else f"{scenario.name} ({', '.join(map(str, row.values()))})"
-        result.description = "\n\n".join(
-            filter(
-                None,
-                [
-                    template.feature.description,
-                    getattr(template.rule, "description", ""),
-                    template.description,
-                    f"`{template.feature.rel_filename}:{template.line_number}`",
-                ],
-            )
-        )
-        topology = next(filter(None, (_TOPOLOGY.search(step.name) for step in scenario.steps)), None)
+        if template := self._template_of(item):
+            topology = _describe_scenario(result, template, row)
+        else:
+            result.name = without_repetition(item.name) if repetition else item.name
+            marker = item.get_closest_marker("fenceline")
+            topology = arguments.get("fenceline") or next(iter(marker.args if marker else ()), None)
         driver, seed = (self.config.getoption(f"fenceline_{name}", None) for name in ("driver", "seed"))
-        values = {**row, "driver": driver, "topology": topology and topology[1], REPETITION: repetition}
+        values = {**row, "driver": driver, "topology": topology, REPETITION: repetition}
         result.parameters[:] = [
-            parameter for parameter in result.parameters if parameter.name not in (EXAMPLE, REPETITION_PARAMETER)
+            each for each in result.parameters if each.name not in (EXAMPLE, REPETITION_PARAMETER, "fenceline")
         ]
         result.parameters += [
             Parameter(name=name, value=represent(value)) for name, value in values.items() if value is not None
@@ -345,7 +334,7 @@ class AllureBridge:
             _prepend_reason(result, f"verdict {judgement.verdict}: {judgement.reason}")
             details, deciding = result.statusDetails, judgement.deciding_result
             details.message = with_category(details.message, judgement.verdict, deciding.check if deciding else "")
-        elif self._template_of(item) is not None and (
+        elif self.concerns(item) and (
             call.when == "setup" or (call.when == "call" and state and state.failed_type == "given")
         ):
             result.status = Status.BROKEN
@@ -405,6 +394,18 @@ def severity_of(tags: set[str]) -> str:
     if named:
         return min(named, key=order.index)
     return str((Severity.CRITICAL if "smoke" in tags else Severity.NORMAL).value)
+
+
+def _describe_scenario(result: TestResult, template: Any, row: dict[str, str]) -> str | None:
+    """Give ``result`` the title and the description from the feature file, and return the topology's name."""
+    scenario = template.render(row)
+    # The rows of one outline need distinct names.
+    distinct = scenario.name != template.name or not row
+    result.name = scenario.name if distinct else f"{scenario.name} ({', '.join(map(str, row.values()))})"
+    paragraphs = template.feature.description, getattr(template.rule, "description", ""), template.description
+    location = f"`{template.feature.rel_filename}:{template.line_number}`"
+    result.description = "\n\n".join(filter(None, [*paragraphs, location]))
+    return next((match[1] for step in scenario.steps if (match := _TOPOLOGY.search(step.name))), None)
 
 
 def _scenario_of(item: pytest.Item) -> Any:

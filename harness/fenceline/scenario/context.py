@@ -10,11 +10,11 @@ from typing import Any, cast
 
 from fenceline.cluster.cluster import Cluster
 from fenceline.core.clock import Clock
-from fenceline.core.errors import ClusterError, ClusterSilent, FaultError, FencelineError, Timeout, Undecided
+from fenceline.core.errors import ClusterError, ClusterSilent, FaultError, FencelineError, Timeout
 from fenceline.judge.invariants.cluster_answers import status_timeout_s
 from fenceline.judge.pending import pending_interruptions
 from fenceline.machines.protocol import ForksMachines
-from fenceline.model.event import Event, FaultBegin, FaultUnconfirmed, Ready, Recovery
+from fenceline.model.event import Event, FaultBegin, FaultUnconfirmed, Ready, Recovery, events_of
 from fenceline.model.load import load_with_overrides, stable_name
 from fenceline.model.topology import Topology
 from fenceline.model.verdict import Judgement
@@ -27,6 +27,7 @@ from fenceline.scenario.pool import ClusterPool
 from fenceline.scenario.reference_times import ReferenceTimes
 from fenceline.scenario.roles import THE_DC, assign_roles, resolve_node
 from fenceline.scenario.run import Run
+from fenceline.scenario.step_log import UNDECIDED_ERRORS, StepLog, is_failed_check
 from fenceline.scenario.sweep_step import SweepRange
 from fenceline.scenario.timed_assertions import TimedAssertions
 from fenceline.stacks.state import ClusterState
@@ -45,6 +46,7 @@ class ScenarioContext:
     sets one.
 
     Attributes:
+        steps: Records the steps.
         faults: Injects and heals faults by name.
         anchors: Defers actions until an event.
         judge: Judges the log so far.
@@ -60,9 +62,11 @@ class ScenarioContext:
         self._cluster: Cluster | None = None
         self._roles: dict[str, str] = {}
         self._service = ""
+        self.is_finished = False
         #: What the Given step asked for: the topology's short name or absolute path, and the changes to it.
         self.given: tuple[str, dict[str, Any] | None] = "", None
         self.moments = ReferenceTimes(run.log)
+        self.steps = StepLog(self)
         self.faults = ScenarioFaults(self)
         self.anchors = Anchors(run.log, self.node)
         self.judge = InterimJudge(self)
@@ -70,8 +74,10 @@ class ScenarioContext:
 
     # -- set-up --------------------------------------------------------------------------------------------
 
-    def bring_up(self, name: str, service: str, changes: dict[str, Any] | None = None) -> None:
+    def bring_up(self, name: str, service: str | None, changes: dict[str, Any] | None = None) -> None:
         """Provide a healthy cluster of the topology ``name``, with ``changes`` merged in, on which ``service`` answers.
+
+        ``service`` defaults to the topology's first.
 
         Raises:
             FencelineError: If that fails.
@@ -82,6 +88,7 @@ class ScenarioContext:
         )
         topology = self.pool.resolve(topology)
         self.given = stable_name(name, self._topologies), changes
+        service = service or next(iter(topology.services), "")
         if service not in topology.services:
             raise ClusterError(
                 f"the topology {name!r} has no service {service!r}; it has {', '.join(topology.services) or 'none'}"
@@ -146,18 +153,15 @@ class ScenarioContext:
         Returns:
             The judgement, or None if the run never began or was interrupted.
         """
+        self.is_finished = True
         self.anchors.end()
         if self.run.topology is None:
             return None
         if isinstance(error, KeyboardInterrupt):
             self._interrupted(error)
             return None
-        # a failed assertion, an unconfirmed fault, an undecided step or a silent cluster does not make the run BROKEN
-        if error is not None and not isinstance(error, (AssertionError, FaultError, Undecided)):
-            if isinstance(error, ClusterSilent) and self._roles:
-                self._query_until_silence_is_decided()
-            else:
-                self.run.broken(error)
+        if error is not None:
+            self.record_error(error)
         if self._cluster is not None:
             try:
                 self._close(self._cluster, error)
@@ -176,6 +180,17 @@ class ScenarioContext:
             )
         return judgement
 
+    def record_error(self, error: BaseException) -> None:
+        """Tell the judge of an ``error`` that the scenario raised, so that it cannot pass."""
+        self.steps.add_error(error)
+        if isinstance(error, FaultError):
+            if not events_of(FaultUnconfirmed, self.run.log.events()):
+                self.precondition_error("a valid step", error.message)
+        elif isinstance(error, ClusterSilent) and self._roles:
+            self._query_until_silence_is_decided()
+        elif not (is_failed_check(error) or isinstance(error, UNDECIDED_ERRORS)):
+            self.run.broken(error)
+
     def _interrupted(self, error: KeyboardInterrupt) -> None:
         """End the run at once, without a verdict. Collecting the logs of a large cluster would take a minute."""
         self.run.abandon(error)
@@ -189,12 +204,12 @@ class ScenarioContext:
         The run also settles after a failed Then step, so that the outage's length is known. After an ineffective fault
         or another error there is nothing to wait for.
         """
-        if error is None or isinstance(error, (AssertionError, Undecided)):
+        if error is None or is_failed_check(error) or isinstance(error, UNDECIDED_ERRORS):
             seconds = settle(
                 self.run.log,
                 cluster.topology,
                 cluster.progress,
-                has_failed=isinstance(error, AssertionError),
+                has_failed=is_failed_check(error),
                 # only the cluster's state shows which member holds a remote connection
                 query_state=cluster.state if cluster.topology.nodes_with("remote") else None,
             )

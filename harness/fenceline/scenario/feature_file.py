@@ -17,7 +17,7 @@ import pytest
 
 from fenceline.core.errors import FencelineError
 from fenceline.core.registry import modules
-from fenceline.scenario.names import example_row, slug
+from fenceline.scenario.names import FENCELINE, example_row, slug
 from fenceline.scenario.options import is_in_feature_folder, project_of
 
 
@@ -59,9 +59,11 @@ def group_by_cluster(items: Iterable[pytest.Item]) -> Iterator[pytest.Item]:
 
 
 def steps_of(item: pytest.Item) -> list[Any]:
-    """Return the steps of the scenario ``item``, with its Examples values filled in."""
+    """Return the steps of the scenario ``item``, with its Examples values filled in. A test in Python has none."""
+    if not isinstance(item.parent, FeatureFile):
+        return []
     function = cast(pytest.Function, item)
-    return cast(FeatureFile, item.parent).templates[function.originalname].render(example_row(function)).steps
+    return item.parent.templates[function.originalname].render(example_row(function)).steps
 
 
 def cluster_key(item: pytest.Item) -> tuple[str, str | None]:
@@ -105,6 +107,7 @@ class FeatureFile(pytest.Module):
         )
         module = types.ModuleType(f"feature_{slug(self.path.stem)}")
         module.__file__ = str(self.path)
+        vars(module)["pytestmark"] = getattr(pytest.mark, FENCELINE)
         for title in feature.scenarios:
 
             @scenario(name, title, features_base_dir=base)

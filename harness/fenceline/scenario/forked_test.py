@@ -25,7 +25,7 @@ from fenceline.judge.registry import all_invariants
 from fenceline.model.load import TopologyError
 from fenceline.report.allure_bridge import adopt_result, current_test
 from fenceline.scenario.feature_checks import step_definitions
-from fenceline.scenario.feature_file import FeatureFile, cluster_key, steps_of
+from fenceline.scenario.feature_file import cluster_key, steps_of
 from fenceline.scenario.gates import gates_of
 from fenceline.scenario.names import CONTEXT_FIXTURE
 from fenceline.scenario.options import option, project_of
@@ -147,7 +147,7 @@ def _prepare_template(item: pytest.Item, nextitem: pytest.Item | None, pool: Clu
 
 def _can_fork(item: pytest.Item) -> bool:
     config = item.config
-    if not isinstance(item.parent, FeatureFile) or item.get_closest_marker("skip"):
+    if not steps_of(item) or item.get_closest_marker("skip"):
         return False
     is_interactive = option(config, "keep-on-failure") or config.getoption("usepdb") or config.getoption("trace")
     if is_interactive or config.getoption("setuponly") or option(config, "rebuild"):

@@ -18,7 +18,7 @@ import pytest
 
 from fenceline.model.verdict import Verdict
 from fenceline.report.stats import Duration, duration_percentile, run_failover_time
-from fenceline.scenario.names import GATE
+from fenceline.scenario.names import GATE, marker_option
 from fenceline.scenario.options import option
 from fenceline.scenario.result_output import history_file, reported_failover_times
 from fenceline.scenario.session_summary import RUN_FOLDER
@@ -71,15 +71,20 @@ def option_gates(config: pytest.Config) -> list[Gate]:
     Raises:
         pytest.UsageError: If one is malformed.
     """
-    gates = {text: Gate.parse(text, _OPTION) for text in option(config, "gate")}
+    return _parsed(option(config, "gate"))
+
+
+def _parsed(texts: Iterable[str]) -> list[Gate]:
+    gates = {text: Gate.parse(text, _OPTION) for text in texts}
     if malformed := [text for text, gate in gates.items() if gate is None]:
-        raise pytest.UsageError(f"fenceline: {malformed[0]!r} is no gate; write for example --fenceline-gate p95=10s")
+        raise pytest.UsageError(f"fenceline: {malformed[0]!r} is no gate; write for example p95=10s")
     return [gate for gate in gates.values() if gate]
 
 
 def gates_of(node: pytest.Item) -> list[Gate]:
     """Return the gates of a scenario."""
-    return [*(marker.args[0] for marker in node.iter_markers(GATE)), *option_gates(node.config)]
+    tagged = (marker.args[0] for marker in node.iter_markers(GATE))
+    return [*tagged, *_parsed(marker_option(node, "gates") or ()), *option_gates(node.config)]
 
 
 class GateChecker:

@@ -6,17 +6,40 @@ import re
 from collections.abc import Mapping
 from typing import Any
 
+from fenceline.core.repetition import REPETITION_PARAMETER
+
 #: The marker and the tag pattern of a scenario that runs more than once.
 REPEAT, REPEAT_TAG = "repeat", r"repeat\(([1-9][0-9]{0,3})\)"
 #: The marker of a percentile gate (see ``fenceline.scenario.gates``).
 GATE = "percentile_gate"
 #: The fixture that every Fenceline step takes. It provides the ``ScenarioContext``.
 CONTEXT_FIXTURE = "fenceline_context"
+#: The name of the marker and of the fixture of the Python API. Each scenario of a feature file has the marker too.
+FENCELINE = "fenceline"
+
+
+def is_scenario(item: Any) -> bool:
+    """Return whether pytest's ``item`` runs on a cluster, whether it is written in Gherkin or in Python."""
+    fixtures = getattr(item, "fixturenames", ())
+    return bool(item.get_closest_marker(FENCELINE)) or FENCELINE in fixtures or CONTEXT_FIXTURE in fixtures
+
+
+def marker_option(item: Any, name: str) -> Any:
+    """Return the keyword argument ``name`` of the closest ``fenceline`` marker of ``item`` that has it, or None."""
+    return next((marker.kwargs[name] for marker in item.iter_markers(FENCELINE) if name in marker.kwargs), None)
+
+
+def title_of(item: Any) -> str:
+    """Return the title of a scenario: that in its feature file, or else the name of its function."""
+    template = getattr(item.parent, "templates", {}).get(item.originalname)
+    return str(template.name if template else item.originalname)
 
 
 def example_row(item: Any) -> Mapping[str, str]:
-    """Return the Examples row that pytest's ``item`` runs, or {} if its scenario has no examples."""
-    return getattr(getattr(item, "callspec", None), "params", {}).get("_pytest_bdd_example") or {}
+    """Return the Examples row that pytest's ``item`` runs. For a test in Python, return its parameters."""
+    parameters = getattr(getattr(item, "callspec", None), "params", {})
+    own = {name: str(value) for name, value in parameters.items() if name != REPETITION_PARAMETER}
+    return parameters.get("_pytest_bdd_example", own)
 
 
 def slug(text: str) -> str:

@@ -14,7 +14,7 @@ from typing import TYPE_CHECKING, cast
 import pytest
 
 from fenceline.core.build import build_facts
-from fenceline.core.errors import FencelineError, RunStopped
+from fenceline.core.errors import CheckFailed, FencelineError, RunStopped
 from fenceline.core.terminal import printable, printable_stream
 from fenceline.model.verdict import Judgement, Verdict, time_scale_text
 from fenceline.report.stats import Duration, run_failover_time
@@ -77,7 +77,7 @@ def reraise_interrupt(error: BaseException) -> None:
         cause = cause.__context__
 
 
-def report_result(item: pytest.Function, context: ScenarioContext, judgement: Judgement, failed: bool) -> None:
+def report_result(item: pytest.Item, context: ScenarioContext, judgement: Judgement, failed: bool) -> None:
     """Report the result of a scenario. If it ``failed``, collect the guests' logs and stash ``FAILURE_TEXT``."""
     from fenceline.report.allure_bridge import attach_run
     from fenceline.report.explanation.terminal import failure_text
@@ -136,7 +136,7 @@ def show_failure_text(item: pytest.Item, report: pytest.TestReport, error: BaseE
     if not text:
         return
     module = [frame for frame, _ in traceback.walk_tb(error.__traceback__)][-1].f_globals.get("__name__", "")
-    is_explained = isinstance(error, AssertionError | FencelineError | RunStopped) and module.startswith("fenceline.")
+    is_explained = isinstance(error, CheckFailed | FencelineError | RunStopped) and module.startswith("fenceline.")
     if is_explained and not item.config.option.fulltrace:
         detail = f"\n\n{printable(error.detail)}" if isinstance(error, FencelineError) and error.detail else ""
         report.longrepr = text + detail
@@ -150,7 +150,7 @@ def reported_failover_times(report: pytest.TestReport) -> list[tuple[tuple[str, 
     return [((test, title), Duration(*time)) for test, title, *time in values]
 
 
-def _record_measurements(item: pytest.Function, context: ScenarioContext, judgement: Judgement) -> None:
+def _record_measurements(item: pytest.Item, context: ScenarioContext, judgement: Judgement) -> None:
     """Record the run in the history, and its longest failover for the percentile gates."""
     from fenceline.report.tables import failover_durations
 

@@ -13,6 +13,8 @@ from fenceline.scenario.result_output import history_file
 
 #: The attribute of a test report that names the folder of its judged run. pytest-xdist passes it on.
 RUN_FOLDER = "fenceline_run_folder"
+#: The attribute that marks the reports of a scenario.
+IS_SCENARIO = "fenceline_is_scenario"
 
 
 class SessionSummary:
@@ -28,7 +30,7 @@ class SessionSummary:
         if folder := getattr(report, RUN_FOLDER, None):
             self.folders.append(Path(folder))
         has_failed = report.failed or (report.skipped and hasattr(report, "wasxfail"))
-        self._failures += has_failed and ".feature::" in report.nodeid
+        self._failures += has_failed and hasattr(report, IS_SCENARIO)
 
     @pytest.hookimpl(tryfirst=True)
     def pytest_internalerror(self) -> None:
@@ -44,7 +46,7 @@ class SessionSummary:
     def pytest_terminal_summary(self, terminalreporter: pytest.TerminalReporter) -> Generator[None]:
         """Print the table last. ``-qq`` leaves it out, as it does pytest's totals."""
         for report in terminalreporter.getreports("failed"):
-            if ".feature::" in report.nodeid and isinstance(report.longrepr, str):
+            if hasattr(report, IS_SCENARIO) and isinstance(report.longrepr, str):
                 # pytest's list of failed tests repeats an explanation that is a str, and in CI all its lines.
                 report.longrepr = UserString(report.longrepr)
         result = yield

@@ -75,6 +75,11 @@ def plans(plan: Callable[[Any, dict[str, str]], list[Any]]) -> Callable:
     return mark
 
 
+def argument_checker(definition: Any) -> Callable[[Any, dict[str, str]], None]:
+    """Return the function that raises if the arguments of the step ``definition`` name something unknown."""
+    return _mark(definition.step_func, "check_arguments") or (lambda context, arguments: None)
+
+
 def injected_faults(definition: Any) -> tuple[str, ...]:
     """Return the names of the faults that the step ``definition`` injects."""
     return _mark(definition.step_func, "faults")
@@ -194,11 +199,10 @@ def topology_of(
 
 def _unknown_reference(definition: Any, text: str, contexts_by_active_node: Iterable[StaticContext]) -> str | None:
     """Return a message if the step ``text`` names something that does not exist, whichever node is active."""
-    check_arguments = _mark(definition.step_func, "check_arguments")
     problems = []
-    for static_context in contexts_by_active_node if check_arguments else ():
+    for static_context in contexts_by_active_node:
         try:
-            check_arguments(static_context, definition.parser.parse_arguments(text) or {})
+            argument_checker(definition)(static_context, definition.parser.parse_arguments(text) or {})
             return None
         except FencelineError as error:
             problems.append(error.message)

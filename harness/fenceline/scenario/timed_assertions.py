@@ -9,7 +9,7 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import TYPE_CHECKING
 
-from fenceline.core.errors import ClusterError, FencelineError, Timeout, Undecided
+from fenceline.core.errors import CheckFailed, ClusterError, FencelineError, Timeout, Undecided
 from fenceline.judge.timeline.host_load import NEGLIGIBLE_S, host_delay_s
 from fenceline.judge.timeline.intervals import Span
 from fenceline.model.event import Event, Request, good_reply
@@ -20,7 +20,7 @@ if TYPE_CHECKING:
     from fenceline.cluster.cluster import Cluster
 
 
-class DeadlineMissed(AssertionError):
+class DeadlineMissed(CheckFailed):
     """The cluster missed a step's deadline."""
 
 
@@ -84,7 +84,7 @@ class TimedAssertions:
         except Timeout:
             return
         elapsed_s = (event.t_ns - self.begin_ns) / 1e9
-        raise AssertionError(f"{what}, {elapsed_s:.1f} s after the fault: {_event_text(event)}")
+        raise CheckFailed(f"{what}, {elapsed_s:.1f} s after the fault: {_event_text(event)}")
 
     def expect_condition(self, condition: Callable[[], bool], within: float, what: str) -> float:
         """Assert that ``condition``, which no event announces, becomes true in time. Return the seconds it took.
@@ -129,7 +129,7 @@ class TimedAssertions:
                 raise Undecided(f"{error}; the check is undecided: {results[0].reason}") from None
             raise self._timeout_error(str(error), within, self._condition_waiter(is_violated, what)) from None
         at_ns = results[0].at_ns
-        if at_ns is None:  # not an assert, which would count as a failure of the cluster
+        if at_ns is None:
             raise TypeError(f"the violation of {invariant!r} has no time")
         # an outage starts at the last good reply, before the fault
         elapsed_s = max(0.0, (at_ns - self.begin_ns) / 1e9)
@@ -162,7 +162,7 @@ class TimedAssertions:
             except Timeout:
                 return (begin - self.begin_ns) / 1e9
             begin = max(event.t_ns, event.sent_ns + 1 if isinstance(event, Request) else 0)
-        raise AssertionError(f"{what}: not within {within:g} s of the fault")
+        raise CheckFailed(f"{what}: not within {within:g} s of the fault")
 
     def expect_healthy(self, within: float) -> float:
         """Assert that the cluster becomes healthy in time: all members are online, and all services run and answer.
@@ -221,7 +221,7 @@ class TimedAssertions:
             event, waited = self._log.wait_for(predicate(since), seconds, what, since)
         except Timeout:
             return
-        raise AssertionError(f"{what}, {waited:.1f} s after this step began: {_event_text(event)}")
+        raise CheckFailed(f"{what}, {waited:.1f} s after this step began: {_event_text(event)}")
 
     def _elapsed_s(self) -> float:
         """Return the seconds since ``begin_ns``."""

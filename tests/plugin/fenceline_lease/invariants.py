@@ -2,13 +2,7 @@
 
 from __future__ import annotations
 
-from fenceline.core.clock import SECOND
-from fenceline.judge.check_results import Tally
-from fenceline.judge.registry import invariant
-from fenceline.judge.timeline.history import History, first
-from fenceline.judge.timeline.intervals import Interval
-from fenceline.judge.timeline.resources import addresses
-from fenceline.model.verdict import CheckResult, Verdict
+from fenceline.extend import SECOND, CheckResult, History, Interval, Tally, Verdict, addresses, first, invariant
 
 
 @invariant(

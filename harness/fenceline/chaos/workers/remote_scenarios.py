@@ -37,7 +37,7 @@ from fenceline.core.trust import PERMISSIONS
 from fenceline.core.wait import Deadline
 from fenceline.host.process import signal_child
 from fenceline.report.untrusted import import_allure_results
-from fenceline.scenario.feature_file import FeatureFile
+from fenceline.scenario.names import is_scenario
 from fenceline.scenario.result_output import FAILOVER_PROPERTY
 
 #: The maximum number of scenarios in one job. A job is repeated if its worker is lost.
@@ -424,7 +424,7 @@ class RemoteScenarios:
     @pytest.hookimpl(wrapper=True)
     def pytest_runtestloop(self, session: pytest.Session) -> Generator[None, object, object]:
         items = list(session.items)
-        scenarios = [item for item in items if isinstance(item.parent, FeatureFile)]
+        scenarios = [item for item in items if is_scenario(item)]
         if session.config.option.collectonly or not scenarios:
             return (yield)
         session.items[:] = [item for item in items if item not in scenarios]

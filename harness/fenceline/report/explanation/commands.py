@@ -42,7 +42,7 @@ def next_commands(run: RunRecord) -> dict[str, str]:
     commands: dict[str, list[str]] = {}
     if (run.folder / _SCHEDULE_FILE).is_file():
         commands["rerun"] = ["fenceline", "chaos", "replay", f"{folder}/{_SCHEDULE_FILE}"]
-    elif re.match(r"[^-].*\.feature::", facts.get("origin", "")):
+    elif re.match(r"[^-].*\.(feature|py)::", facts.get("origin", "")):
         commands["rerun"] = ["pytest", facts["origin"], *pytest_options(facts)]
     if "trace_hash" in facts and not facts.get("reused"):  # only a run in virtual time has the hash of its trace
         commands["replay"] = ["fenceline", "replay", folder, "--until", f"{at_ns / 1e9:.3f}s"]

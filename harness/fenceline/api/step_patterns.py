@@ -11,6 +11,7 @@ from typing import Any, Literal, cast
 import pytest_bdd
 from pytest_bdd import parsers
 
+from fenceline.api.step_parsers import SynonymParser, SynonymString
 from fenceline.core.errors import FaultError
 from fenceline.faults import FAULTS
 from fenceline.judge.registry import INVARIANTS
@@ -18,7 +19,6 @@ from fenceline.model.topology import Topology
 from fenceline.model.topology_fields import NetworkRole
 from fenceline.scenario.anchors import anchor_predicate
 from fenceline.scenario.feature_checks import readable_pattern
-from fenceline.steps.parsers import SynonymParser, SynonymString
 
 #: A node, by role or name: "the active node", "the DC", "the node that serves \"web\" now", "node rs-01".
 NODE = (
@@ -82,6 +82,7 @@ def _with_context_fixture(function: Callable[..., Any]) -> Callable[..., Any]:
 
     @functools.wraps(function)
     def step(fenceline_context: Any, *args: Any, **kwargs: Any) -> Any:
+        __tracebackhide__ = True
         return function(fenceline_context, *args, **kwargs)
 
     vars(step)["__signature__"] = signature.replace(parameters=[context.replace(name="fenceline_context"), *others])
@@ -127,9 +128,11 @@ def _argument_checker(pattern: str | parsers.StepParser) -> Callable[[Any, Mappi
     )
 
 
-def _step(
+def step_decorator(
     keyword: Literal["given", "when", "then"], pattern: str | parsers.StepParser, stacklevel: int = 2
 ) -> Callable[[Callable], Callable]:
+    """Return a decorator that defines a step in the module that is ``stacklevel`` frames up."""
+
     def register(function: Callable[..., Any]) -> Callable[..., Any]:
         if isinstance(pattern, parsers.re):
             vars(pattern)["display"] = display_pattern(pattern.regex.pattern)  # the readable form, for lists of steps
@@ -144,17 +147,17 @@ def _step(
 
 def given(pattern: str | parsers.StepParser) -> Callable[[Callable], Callable]:
     """Like ``pytest_bdd.given``, for a function whose first parameter is the ``ScenarioContext``."""
-    return _step("given", pattern)
+    return step_decorator("given", pattern)
 
 
 def when(pattern: str | parsers.StepParser) -> Callable[[Callable], Callable]:
     """Like ``pytest_bdd.when``, for a function whose first parameter is the ``ScenarioContext``."""
-    return _step("when", pattern)
+    return step_decorator("when", pattern)
 
 
 def then(pattern: str | parsers.StepParser) -> Callable[[Callable], Callable]:
     """Like ``pytest_bdd.then``, for a function whose first parameter is the ``ScenarioContext``."""
-    return _step("then", pattern)
+    return step_decorator("then", pattern)
 
 
 def then_now_or_within(text: str) -> Callable[[Callable], Callable]:
@@ -165,10 +168,15 @@ def then_now_or_within(text: str) -> Callable[[Callable], Callable]:
 
     def register(function: Callable[..., Any]) -> Callable[..., Any]:
         for variant in (f"{text} within <seconds>", text):
-            _step("then", phrase(variant), stacklevel=3)(function)
+            step_decorator("then", phrase(variant), stacklevel=3)(function)
         return function
 
     return register
+
+
+def optional_seconds(text: str | None) -> float | None:
+    """Return the value of the placeholder <seconds> in a step that may lack it."""
+    return None if text is None else float(text)
 
 
 def networks(topology: Topology, text: str) -> tuple[str, ...]:

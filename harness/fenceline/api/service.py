@@ -1,0 +1,183 @@
+"""Checks of a service as its clients see it: who answers, and after how long."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Collection
+from typing import cast
+
+from fenceline.core.errors import CheckFailed, Undecided
+from fenceline.model.event import (
+    Event,
+    FaultBegin,
+    PoweredOn,
+    Request,
+    good_reply,
+)
+from fenceline.scenario.context import ScenarioContext
+from fenceline.scenario.timed_assertions import DeadlineMissed
+from fenceline.scenario.vip_tracker import responders
+
+
+def failed_reply(service: str, since_ns: int, kinds: Collection[str] = ("reply",)):
+    """Return a predicate for failed requests that were sent after ``since_ns``. ``kinds`` are the event kinds to
+    consider.
+    """
+    return lambda event: (
+        isinstance(event, Request)
+        and event.kind in kinds
+        and event.service == service
+        and not event.ok
+        and event.sent_ns > since_ns
+    )
+
+
+def _quick_reboot_hint(context: ScenarioContext, service: str) -> str:
+    """Return a hint if the service is back on a node that rebooted before it could fail over; otherwise ""."""
+    events, since_ns = context.cluster.log.events(), context.moments.fault_injected_ns
+    last_reply = next(filter(good_reply(service, since_ns), reversed(events)), None)
+    boots = [
+        event
+        for event in events
+        if last_reply
+        and isinstance(event, PoweredOn)
+        and event.node == last_reply.sender
+        and since_ns < event.t_ns < last_reply.t_ns
+    ]
+    if last_reply is None or not boots or context.cluster.topology.boot_time:
+        return ""
+    return (
+        f"; it runs on {last_reply.sender}, which started again {(boots[0].t_ns - since_ns) / 1e9:.1f} s after "
+        "the fault. These machines boot in seconds, whereas servers take minutes: set boot_time: 30s in the "
+        "topology to delay them"
+    )
+
+
+def relocates(context: ScenarioContext, service: str, node: str, within_s: float) -> None:
+    """Assert that ``node`` takes the service over. If it was serving before the fault, the service must leave first."""
+    name, since_ns = context.node(node), context.moments.fault_injected_ns
+    if _was_serving(context, service, name):
+        start_ns = context.moments.when_steps_start_ns
+        is_good, responder = good_reply(service, start_ns), _responders(context, service)
+        left = context.since_fault.expect_event(
+            lambda event: is_good(event) and responder(event) not in (None, name),
+            within_s,
+            f"{service} leaving {name}, where it ran already before the fault",
+            start_ns,
+        )
+        since_ns = max(since_ns, cast(Request, left).sent_ns)
+    expect_served_by(context, service, name, within_s, since_ns)
+
+
+def _was_serving(context: ScenarioContext, service: str, node: str) -> bool:
+    """Return whether ``node`` gave the last good reply before the last fault, and before the last When steps."""
+    events, is_served = context.run.log.events()[::-1], served_by(context, service, -1, node)
+    fault_ns = next(
+        (event.t_ns for event in events if isinstance(event, FaultBegin)), context.moments.fault_injected_ns
+    )
+    replies = list(filter(good_reply(service, -1), events))
+    return all(
+        next((is_served(reply) for reply in replies if reply.t_ns <= ns), False)
+        for ns in (fault_ns, context.moments.when_steps_start_ns)
+    )
+
+
+def expect_served_by(context: ScenarioContext, service: str, node: str, within: float, since_ns: int) -> None:
+    """Assert that ``node`` steadily serves requests sent after ``since_ns``, ``within`` seconds after the fault."""
+    how = "by way of" if context.cluster.topology.services[service].real_servers else "by"
+    try:
+        is_served = served_by(context, service, since_ns, node)
+        expect_return(context, service, is_served, within, f"{service} answered {how} {node}")
+    except DeadlineMissed as error:
+        raise DeadlineMissed(f"{error}{_quick_reboot_hint(context, service)}") from None
+
+
+def expect_return(
+    context: ScenarioContext, service: str, is_served: Callable[[Event], bool], within: float, what: str
+) -> None:
+    """Assert that a reply matches ``is_served``, and that the outage is over, ``within`` seconds after the fault."""
+    reply = context.since_fault.expect_event(is_served, within, what)
+    context.since_fault.expect_in_time(
+        lambda due_ns: context.judge.steady_since_ns(service, reply.t_ns, due_ns),
+        within,
+        f"{what}, with steady reads and writes",
+    )
+
+
+def served_by(context: ScenarioContext, service: str, since_ns: int, node: str) -> Callable[[Event], bool]:
+    """Return a predicate for good replies that ``node`` served, to requests that were sent after ``since_ns``."""
+    is_good, responder = good_reply(service, since_ns), _responders(context, service)
+    return lambda event: is_good(event) and responder(event) == node
+
+
+def _responders(context: ScenarioContext, service: str) -> Callable[[Event], str | None]:
+    return responders(context.cluster.log, context.cluster.topology.services[service])
+
+
+def answers(context: ScenarioContext, service: str, within_s: float) -> None:
+    """Assert that a node which the fault did not take out answers, and that any outage is over by the deadline.
+
+    The fault need not cause an outage, and may cause one only after some good replies.
+    """
+    is_good_reply, responder = good_reply(service, context.moments.fault_injected_ns), _responders(context, service)
+    since_fault = context.since_fault
+    reply = since_fault.expect_event(
+        lambda event: is_good_reply(event) and not context.faults.is_lost(event.sender or responder(event)),
+        within_s,
+        f"{service} answering",
+    )
+    context.wait_for_interruptions(within_s)
+    since_fault.expect_in_time(
+        lambda due_ns: context.judge.last_return_ns(service, reply.t_ns, due_ns),
+        within_s,
+        f"{service} answering, with steady reads and writes",
+    )
+
+
+def outage_at_most(context: ScenarioContext, service: str, limit_s: float) -> None:
+    """Assert the failover time of every incident so far, after the faults have had their effects."""
+    worst = context.judge.worst_incident(service, limit_s)
+    if worst and worst.seconds > limit_s:
+        bound = "at least " if worst.end_ns is None else ""
+        raise CheckFailed(f"{service} was down for {bound}{worst.seconds:.2f} s, at most {limit_s:g} s were allowed")
+
+
+def only_answered_by(context: ScenarioContext, service: str, name: str, seconds: float, noun: str) -> None:
+    """Assert that only the machine ``name`` answers for a service from now on. ``noun`` is used in the message."""
+    responder = _responders(context, service)
+
+    def is_from_machine(reply: Event) -> bool:
+        return isinstance(reply, Request) and (reply.sender or responder(reply)) == name
+
+    context.from_now.expect_no_next_event(
+        lambda since: lambda event: good_reply(service, since)(event) and not is_from_machine(event),
+        seconds,
+        f"{service} was answered by a {noun} other than {name}",
+    )
+    # The absence of other replies proves nothing unless this machine still answers.
+    is_good = good_reply(service, context.clock.now_ns())
+    context.from_now.expect_next_event(
+        lambda event: is_good(event) and is_from_machine(event), 2.0, f"{service} answered by {name}"
+    )
+
+
+def fails_over(context: ScenarioContext, service: str, node: str | None, within_s: float) -> None:
+    """Assert that another node than before the fault, ``node`` if given, answers in time."""
+    settings, since_ns = context.cluster.topology.services[service], context.moments.when_steps_start_ns
+    if settings.active == "all":
+        raise Undecided(f'{service} runs on all nodes, so it does not fail over; write: "{service}" answers within')
+    owner = responders(context.run.log, settings)
+    earlier = (event for event in reversed(context.run.log.events()) if event.t_ns <= since_ns)
+    before = next(filter(good_reply(service, -1), earlier), None)
+    if before is None:
+        raise Undecided(f"no node had answered for {service} before the fault")
+    old_owner, is_good = owner(before), good_reply(service, context.moments.fault_injected_ns)
+    new_owner = context.node(node) if node else None
+    if new_owner == old_owner:
+        raise CheckFailed(f"{service} cannot fail over to {new_owner}, where it ran already")
+    expect_return(
+        context,
+        service,
+        lambda event: is_good(event) and owner(event) not in (None, old_owner) and new_owner in (None, owner(event)),
+        within_s,
+        f"{service} answered by {new_owner or f'another node than {old_owner}'}",
+    )

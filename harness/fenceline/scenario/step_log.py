@@ -1,0 +1,109 @@
+"""Records the steps of a scenario for the judge, and decides whose fault an exception is."""
+
+from __future__ import annotations
+
+import contextlib
+import sysconfig
+import traceback
+from collections.abc import Iterator
+from pathlib import Path
+from types import FrameType
+from typing import Any
+
+import pytest
+
+from fenceline.core.errors import CheckFailed, ClusterSilent, Undecided
+from fenceline.model.event import Step
+from fenceline.model.verdict import Harm
+
+#: These end a scenario without a failure of the cluster or of the harness.
+UNDECIDED_ERRORS = Undecided, pytest.skip.Exception, pytest.xfail.Exception
+_LIBRARY_FOLDERS = tuple(sysconfig.get_path(name) for name in ("stdlib", "purelib", "platlib"))
+
+
+def is_failed_check(error: BaseException | None) -> bool:
+    """Return whether ``error`` says that the cluster failed: a check of Fenceline's or an assertion of the user's."""
+    if isinstance(error, CheckFailed):
+        return True
+    if not isinstance(error, AssertionError | pytest.fail.Exception) or isinstance(error, pytest.xfail.Exception):
+        return False
+    frames = [frame for frame, _ in traceback.walk_tb(error.__traceback__)]
+    if any(_package(frame) == "pytest_timeout" for frame in frames[-3:]):  # it calls pytest.fail
+        return False
+    # A library's assertion counts for whoever called the library.
+    for frame in reversed(frames):
+        if _package(frame) == "fenceline" and not frame.f_locals.get("__tracebackhide__"):
+            return False
+        if _is_users(frame):
+            break
+    return True
+
+
+def _package(frame: FrameType) -> str:
+    return str(frame.f_globals.get("__name__", "")).partition(".")[0]
+
+
+def _is_users(frame: FrameType) -> bool:
+    return _package(frame) != "fenceline" and not frame.f_code.co_filename.startswith((*_LIBRARY_FOLDERS, "<"))
+
+
+def _status(error: BaseException | None) -> str:
+    if error is None:
+        return "passed"
+    if is_failed_check(error):
+        return "failed"
+    # If the cluster did not answer, the judge decides whether that lasted too long. Other errors reach it as the events
+    # `broken` and `fault.unconfirmed`.
+    return "undecided" if isinstance(error, (ClusterSilent, *UNDECIDED_ERRORS)) else "error"
+
+
+class StepLog:
+    """The steps of the scenario with this ``context``. ``is_running`` is true during one."""
+
+    def __init__(self, context: Any) -> None:
+        self._context = context
+        self._recorded: BaseException | None = None
+        self.is_running = False
+
+    def begin(self, kind: str, text: str) -> None:
+        """Record the start of a step of ``kind``: given, when, then, or "" for that of the step before."""
+        self._record(Step(text=text, status="begin"))
+        self.is_running = True
+        if kind:
+            self._context.moments.mark_step_start(kind)
+        self._context.progress(text)
+
+    def end(self, text: str, error: BaseException | None = None, harm: Harm | None = None) -> None:
+        """Record the end of a step, which may have raised ``error``. ``harm`` is what its failure means."""
+        self.is_running, self._recorded = False, error
+        # pytest appends the values of the failed expression to the message of an assert statement.
+        message = error and (str(error).partition("\nassert ")[0] or type(error).__name__)
+        self._record(Step(text=text, status=_status(error), error=message or None, harm=harm if error else None))
+
+    @contextlib.contextmanager
+    def running(self, kind: str, text: str, harm: Harm | None = None) -> Iterator[None]:
+        """Record the block as a step, unless it is part of one."""
+        __tracebackhide__ = True
+        if self.is_running:
+            yield
+            return
+        self.begin(kind, text)
+        try:
+            yield
+        except (Exception, pytest.fail.Exception, pytest.skip.Exception) as error:
+            self.end(text, error, harm)
+            raise
+        self.end(text)
+
+    def add_error(self, error: BaseException) -> None:
+        """Record ``error`` as a step of its own, if a test raised it between two steps and it bears on the verdict."""
+        if error is self._recorded or _status(error) == "error":
+            return
+        places = [(frame, line) for frame, line in traceback.walk_tb(error.__traceback__) if _is_users(frame)]
+        text = f"{Path(places[-1][0].f_code.co_filename).name}:{places[-1][1]}" if places else "the test"
+        self.end(text, error)
+
+    def _record(self, step: Step) -> None:
+        run = self._context.run
+        if run.topology is not None:  # until the run begins, the log is that of an earlier run or of a template
+            run.log.add(step)
