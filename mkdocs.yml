@@ -55,6 +55,7 @@ nav:
       - reference/run-folder.md
       - reference/stability.md
       - reference/platforms.md
+      - reference/release-check.md
       - reference/downloads.md
       - reference/driver-parity.md
       - reference/benchmarks.md

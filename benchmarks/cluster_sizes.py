@@ -20,7 +20,6 @@ import tempfile
 from itertools import product
 from pathlib import Path
 
-from benchmarks.memory import host_memory_mib
 from benchmarks.virtual_time import Run, measure_phase
 from fenceline.core.errors import ClusterError
 from fenceline.core.progress import Progress
@@ -94,6 +93,19 @@ def measure(count: int, memory: str, idle_s: float) -> tuple[float, ...]:
         statistics.median(host_mib),
         *(statistics.median(column) for column in zip(*guest_mib, strict=True)),
     )
+
+
+def memory_file(pid: int) -> Path:
+    """Return the memory file of the machine ``pid``: the largest of its open, unlinked files."""
+    return max(
+        (path for path in Path(f"/proc/{pid}/fd").iterdir() if not path.stat().st_nlink),
+        key=lambda path: path.stat().st_blocks,
+    )
+
+
+def host_memory_mib(pid: int) -> float:
+    """Return the host memory that the machine ``pid`` uses, in MiB."""
+    return memory_file(pid).stat().st_blocks * 512 / 2**20
 
 
 def main() -> int:

@@ -1,6 +1,6 @@
 """Whether a mistake in a supplied file changes the run of an adopted cluster, in virtual time.
 
-Each cluster of ``tests/accept/supplied.py`` must pass as it is, and must not pass with a mistake planted.
+Each cluster of ``tests/config/supplied.py`` must pass as it is, and must not pass with a mistake planted.
 """
 
 from __future__ import annotations
@@ -17,7 +17,7 @@ from fenceline.config.formats.source import Source
 from fenceline.config.source.input_files import classify_sources
 from fenceline.report import history
 from fenceline.scenario.names import slug
-from tests.accept.supplied import CLUSTERS, MISTAKES, POWER
+from tests.config.supplied import CLUSTERS, MISTAKES, POWER
 
 _TIMEOUT_S = 900
 

@@ -12,7 +12,7 @@ import sys
 import threading
 from collections.abc import Callable, Generator, Iterator
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, cast
+from typing import TYPE_CHECKING, Any
 
 import pytest
 from _pytest.runner import runtestprotocol
@@ -90,6 +90,7 @@ _HAS_SCENARIOS = "fenceline_has_scenarios"  # the channel on which an xdist work
 _ID_SUFFIX = "fenceline_id_suffix"
 _SWEEP_POINTS = "fenceline_sweep_points"  # the report's attribute that brings _POINTS back from a forked process
 _CONTEXT: pytest.StashKey[ScenarioContext] = pytest.StashKey()
+_SCENARIO: pytest.StashKey[Scenario] = pytest.StashKey()
 _POOL: pytest.StashKey[ClusterPool] = pytest.StashKey()
 _FAULT_ENVIRONMENT: pytest.StashKey[Environment] = pytest.StashKey()
 _WORKER_EXIT_TIMEOUT_S = 180  # xdist's default of 10 s is too short to judge a run and take its cluster down
@@ -524,7 +525,8 @@ def scenario_fixture(request: pytest.FixtureRequest, fenceline_context: Scenario
             service, changes = marker_option(request.node, "service"), marker_option(request.node, "changes")
             fenceline_context.bring_up(topology, service, changes)
 
-    return Scenario(fenceline_context, bring_up)
+    request.node.stash[_SCENARIO] = Scenario(fenceline_context, bring_up)
+    return request.node.stash[_SCENARIO]
 
 
 @pytest.hookimpl(wrapper=True)
@@ -685,8 +687,8 @@ def pytest_pyfunc_call(pyfuncitem: pytest.Function) -> Generator[None, object, o
     """Judge the run after a scenario's steps."""
     __tracebackhide__ = True
     try:
-        if _CONTEXT in pyfuncitem.stash and FENCELINE in pyfuncitem.funcargs:
-            cast("Scenario", pyfuncitem.funcargs[FENCELINE])._started()
+        if scenario := pyfuncitem.stash.get(_SCENARIO, None):
+            scenario._started()
         result = yield
     except BaseException as error:
         if _CONTEXT in pyfuncitem.stash:

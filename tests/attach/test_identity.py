@@ -25,10 +25,10 @@ from fenceline.attach.stop import LiveLog
 from fenceline.config.adopt import acceptance, live_acceptance
 from fenceline.core.progress import Progress
 from fenceline.journal.journal import ATTACHED_AGENT, Entry
-from tests.accept.test_acceptance import project, run_folder  # noqa: F401  (a fixture)
 from tests.attach.sample import raw_settings, settings
+from tests.attach.ssh_helpers import host_key  # noqa: F401  (a fixture)
 from tests.attach.stub_nodes import StubSession
-from tests.attach.test_access import host_key  # noqa: F401  (a fixture)
+from tests.config.adopt.acceptance_helpers import project, run_folder  # noqa: F401  (a fixture)
 from tests.fabrics import skip_unless
 from tests.judge.logs import B, green
 
@@ -90,7 +90,7 @@ def test_a_run_does_nothing_before_the_members_are_proven(web, tmp_path, monkeyp
     cluster.down()
 
 
-def test_a_clone_with_the_same_host_key_is_refused_at_a_later_login(host_key, tmp_path, monkeypatch):  # noqa: F811
+def test_a_clone_with_the_same_host_key_is_refused_at_a_later_login(host_key, tmp_path, monkeypatch):
     command = relay._IDENTITY_COMMAND.replace("/sys/class/dmi/id", str(tmp_path))
     monkeypatch.setattr(relay, "_IDENTITY_COMMAND", command)
     (tmp_path / "product_uuid").write_text("original")
@@ -148,7 +148,7 @@ def test_a_director_reports_only_the_advertisements_of_its_own_routers(tmp_path)
     assert not (tmp_path / "theirs.out").read_text()
 
 
-def test_only_a_later_pass_clears_a_failed_rehearsal(project, monkeypatch):  # noqa: F811
+def test_only_a_later_pass_clears_a_failed_rehearsal(project, monkeypatch):
     (project / FILE).write_text(yaml.safe_dump(raw_settings()))
     for title in ("Dangerous", "Fixed"):
         run_folder(project / "reports/acceptance-1", title, green().mount(3, B).events)

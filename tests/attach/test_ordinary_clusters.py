@@ -25,9 +25,9 @@ from fenceline.observe.log import EventLog
 from fenceline.stacks.attached import Site
 from fenceline.stacks.pacemaker import crm_mon, membership, simulation
 from fenceline.stacks.pacemaker.attached import AttachedPacemaker
-from tests.accept.test_acceptance import project, run_folder  # noqa: F401  (a fixture)
-from tests.accept.test_runnable import adopt
 from tests.attach.sample import raw_settings, settings
+from tests.config.adopt.acceptance_helpers import project, run_folder  # noqa: F401  (a fixture)
+from tests.config.adopt.runnable_helpers import adopt
 from tests.judge.logs import A, B, green
 
 WEB = load_topology("web-iscsi")
@@ -134,7 +134,7 @@ def test_a_manual_start_flatters_no_figure(at_s, verdict):
     assert redundancy(History(log.events, log.topology))["restored_s"] is None
 
 
-def test_the_report_names_manual_steps_and_the_initial_state(project):  # noqa: F811
+def test_the_report_names_manual_steps_and_the_initial_state(project):
     folder = project / "reports" / "acceptance-1"
     run_folder(
         folder, "One", started_by_hand(14).add(1, "stack", None, "initial", conditions=["old is stopped"]).events

@@ -35,10 +35,10 @@ from fenceline.report.acceptance import LiveRun, read_row
 from fenceline.scenario.live_plan import note_skipped, plan_scenario
 from fenceline.stacks.attached import Site
 from fenceline.stacks.pacemaker.attached import AttachedPacemaker
-from tests.accept.test_acceptance import project, run_folder  # noqa: F401  (a fixture)
 from tests.attach.sample import KEY, VIP, settings
 from tests.attach.stub_nodes import StubSession
 from tests.clocks import WAIT_TIMEOUT_S
+from tests.config.adopt.acceptance_helpers import project, run_folder  # noqa: F401  (a fixture)
 from tests.judge.logs import green
 
 MONITOR, SHOP = Listener("0.0.0.0", 80, "exporter", 1), Listener("*", 9000, "java", 2)
@@ -134,7 +134,7 @@ def test_a_service_without_a_probe_is_neither_attacked_nor_accepted(tmp_path, se
 
 
 @pytest.mark.parametrize("fault", ["network-cut", "power-off"])
-def test_a_cluster_is_accepted_only_after_a_power_loss(project, monkeypatch, fault):  # noqa: F811
+def test_a_cluster_is_accepted_only_after_a_power_loss(project, monkeypatch, fault):
     monkeypatch.setattr(acceptance, "count_errors", lambda adoption: 0)
     events = [
         replace(event, data=event.data | {"fault": fault}) if event.kind == "fault.begin" else event

@@ -12,8 +12,8 @@ from fenceline.attach.settings import FILE, AttachError, Interface
 from fenceline.cli import main
 from fenceline.config.adopt import acceptance, live_acceptance
 from fenceline.guest.ssh import Result
-from tests.accept.test_acceptance import project, run_folder  # noqa: F401  (a fixture)
 from tests.attach.sample import raw_settings
+from tests.config.adopt.acceptance_helpers import project, run_folder  # noqa: F401  (a fixture)
 from tests.judge.logs import B, green
 
 
@@ -45,7 +45,7 @@ def test_a_name_that_is_no_host_name_is_refused():
 
 
 @pytest.mark.parametrize("options", [["--dry-run"], ["--driver=attach"], ["--live", "--jobs=2"], ["--live"]])
-def test_nothing_is_run_without_live_and_an_attached_project(project, monkeypatch, options):  # noqa: F811
+def test_nothing_is_run_without_live_and_an_attached_project(project, monkeypatch, options):
     monkeypatch.chdir(project)
     monkeypatch.setattr(acceptance.subprocess, "Popen", pytest.fail)
     assert main(["acceptance", *options]) != 0
@@ -53,7 +53,7 @@ def test_nothing_is_run_without_live_and_an_attached_project(project, monkeypatc
 
 @pytest.mark.parametrize("include_failed", [False, True])
 @pytest.mark.parametrize("is_altered", [False, True])
-def test_a_failed_rehearsal_is_not_repeated_live(project, monkeypatch, include_failed, is_altered):  # noqa: F811
+def test_a_failed_rehearsal_is_not_repeated_live(project, monkeypatch, include_failed, is_altered):
     (project / FILE).write_text(yaml.safe_dump(raw_settings()))
     rehearsal = project / "reports" / "acceptance-1"
     run_folder(rehearsal, "Harmless")

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import functools
 import json
 import os
 import shutil
@@ -12,8 +11,6 @@ import sys
 import xml.etree.ElementTree as ET
 from collections import Counter
 from dataclasses import replace
-from datetime import date
-from pathlib import Path
 from types import SimpleNamespace
 
 import pytest
@@ -21,13 +18,10 @@ import pytest
 from fenceline.chaos.campaign import EPISODES, Campaign, next_topology
 from fenceline.chaos.campaign_store import CampaignFileError, CampaignStore
 from fenceline.chaos.disk_limit import enforce_limit, size_bytes, trim
-from fenceline.chaos.findings.baseline import Baseline
 from fenceline.chaos.findings.finding import Violation
-from fenceline.chaos.generation.generator import ScheduleGenerator
 from fenceline.chaos.history import open_chaos_history
 from fenceline.chaos.outcome import Outcome, outcome_from_json, outcome_to_json
 from fenceline.chaos.plan import Plan, PlanError, load_plan
-from fenceline.chaos.profile import load_profile
 from fenceline.chaos.results.allure import write_allure
 from fenceline.chaos.results.page import campaign_page
 from fenceline.chaos.results.summary import CampaignSummary, junit
@@ -38,46 +32,11 @@ from fenceline.cli.commands.nightly import write_reports
 from fenceline.core.clock import HOST_CLOCK
 from fenceline.core.errors import HostError
 from fenceline.model.documents import parse_yaml
-from fenceline.model.load import load_topology
 from fenceline.model.verdict import Verdict
 from fenceline.report.stats import Duration
+from tests.chaos.campaign_helpers import NO_BASELINE, PLAN, ScriptedCampaign, generator_for
 from tests.fakecluster import ROOT
-from tests.reports.allure_nights import night_results
-
-PLAN = Plan(topologies=("web-iscsi",), profiles={"power": 1}, time=3600, length=20, seed=4, episodes=6, clusters=2)
-NO_BASELINE = Baseline(Path("baseline.yaml"), date(2030, 1, 1))
-
-
-@functools.cache
-def generator_for(topology: str, profile: str) -> ScheduleGenerator:
-    return ScheduleGenerator(load_topology(topology), load_profile(profile), title=profile)
-
-
-class ScriptedCampaign:
-    """A campaign in ``folder`` whose workers follow a script."""
-
-    def __init__(self, folder, script: dict | None = None, plan: Plan = PLAN, **options) -> None:
-        self.folder = folder
-        self.script = folder / "script.json"
-        folder.mkdir(exist_ok=True)
-        self.script.write_text(json.dumps(script or {}))
-        self.lines: list[str] = []
-        self.reaped = 0
-        self.store = CampaignStore(folder, plan)
-        workers = WorkerPool((sys.executable, "-m", "tests.chaos.fakeworker", str(self.script)), plan.clusters)
-        self.campaign = Campaign(
-            folder, plan, self.store, workers, generator_for, log_progress=self.lines.append, reap=self._reap, **options
-        )
-
-    def _reap(self) -> None:
-        self.reaped += 1
-
-    def run(self) -> list[Outcome]:
-        return self.campaign.run()
-
-    @property
-    def episodes_run(self) -> list[int]:
-        return sorted(int(line.split()[0]) for line in self.script.with_suffix(".episodes").read_text().splitlines())
+from tests.report.allure_nights import night_results
 
 
 @pytest.fixture(autouse=True)

@@ -15,7 +15,7 @@ from fenceline.chaos.plan import Plan, PlanError, load_plan
 from fenceline.chaos.results.summary import CampaignSummary
 from fenceline.chaos.workers.pool import WorkerPool
 from fenceline.cli.commands.nightly import confirm, write_reports
-from tests.chaos.test_campaign import NO_BASELINE, PLAN, ScriptedCampaign
+from tests.chaos.campaign_helpers import NO_BASELINE, PLAN, ScriptedCampaign
 from tests.fakecluster import ROOT
 
 

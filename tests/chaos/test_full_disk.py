@@ -9,20 +9,13 @@ import sys
 
 import pytest
 
+from tests.chaos.full_disk_helpers import FAKE_FENCELINE, PLAN
 from tests.clocks import WAIT_TIMEOUT_S
 from tests.fakecluster import ROOT
-from tests.scenario.test_plugin import CONFTEST
+from tests.plugin_helpers import CONFTEST
 from tests.small_disk import FILLER, SmallDisk, fill, small_disk
 
 MESSAGE = "the disk is full (No space left on device)"
-#: `fenceline`, with the workers of a campaign replaced by fakes that follow the script in the first argument.
-FAKE_FENCELINE = """
-import sys, fenceline.chaos.workers.process, fenceline.cli
-fenceline.chaos.workers.process.worker_command = lambda *_: (
-    sys.executable, "-m", "tests.chaos.fakeworker", sys.argv[1])
-sys.exit(fenceline.cli.main(sys.argv[2:]))
-"""
-PLAN = "{topologies: [web-iscsi], profiles: {power: 1}, length: 20s, episodes: 4}"
 
 
 @pytest.fixture

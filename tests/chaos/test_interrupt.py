@@ -16,13 +16,13 @@ import pytest
 from fenceline.core.interrupts import uninterrupted
 from fenceline.host import rootless
 from fenceline.machines.image.guest_image import find_image
-from tests.chaos.test_full_disk import FAKE_FENCELINE, PLAN
-from tests.chaos.test_remote_scenarios import PATIENT
-from tests.chaos.test_ssh_worker import PASSING_SCRIPT, uri  # noqa: F401
-from tests.chaos.test_tls import running_fleet
+from tests.chaos.full_disk_helpers import FAKE_FENCELINE, PLAN
+from tests.chaos.workers.remote_scenarios_helpers import PATIENT
+from tests.chaos.workers.ssh_helpers import PASSING_SCRIPT, uri  # noqa: F401
+from tests.chaos.workers.tls_helpers import running_fleet
 from tests.clocks import WAIT_TIMEOUT_S, eventually
 from tests.fakecluster import ROOT
-from tests.scenario.test_plugin import CONFTEST, started
+from tests.plugin_helpers import CONFTEST, started
 
 
 @contextlib.contextmanager
@@ -127,7 +127,7 @@ def _write_long_project(folder: Path) -> None:
 
 
 @pytest.mark.parametrize("route", ["dask", "ssh"])
-def test_remote_scenarios_are_stopped_and_finished_ones_are_reported(tmp_path, uri, route):  # noqa: F811
+def test_remote_scenarios_are_stopped_and_finished_ones_are_reported(tmp_path, uri, route):
     _write_long_project(tmp_path)
     with contextlib.ExitStack() as stack:
         option = (

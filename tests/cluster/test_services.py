@@ -8,40 +8,16 @@ from fenceline.model.load import load_topology
 # noqa: F401 - registers the steps used here
 from fenceline.steps import faults  # noqa: F401
 from fenceline.steps.scheduling import step_for
+from tests.cluster.services_helpers import (
+    answers,
+    cluster,  # noqa: F401  (a fixture)
+)
 from tests.fakes import make_cluster, make_context
-
-
-@pytest.fixture
-def cluster(tmp_path):
-    with make_cluster(load_topology("web-iscsi"), tmp_path) as cluster:
-        cluster.client.services = ("web",)
-        yield cluster
 
 
 def nowhere(cluster):
     """Make the cluster report no running resource, as before it has recorded a start."""
     cluster.stack.changes = {"resources": ()}
-
-
-def answers(cluster, node, service="web", ok=True):
-    """Record repeated replies from ``node``."""
-
-    def answer():
-        cluster.log.record(
-            "client",
-            node,
-            "reply",
-            {
-                "service": service,
-                "ok": ok,
-                "sent_ns": cluster.clock.now_ns(),
-                "sender": node,
-                "status": 200,
-                "error": None,
-            },
-        )
-
-    return cluster.clock.every(0.01, answer)
 
 
 def test_the_answering_node_serves_before_the_cluster_records_it(cluster):

@@ -17,7 +17,7 @@ from fenceline.config.source.source_config import read_source_config
 from fenceline.core.errors import FencelineError
 from tests.corpus import ROOT
 
-_FIXTURE_FOLDERS = ("accept/cases", "accept/field", "formats/cases", "formats/data")
+_FIXTURE_FOLDERS = ("config/cases", "config/field", "config/formats/cases", "config/formats/data")
 
 
 def fixtures() -> dict[str, Path]:

@@ -16,7 +16,7 @@ from fenceline.model.common_impacts import services_on
 from fenceline.model.load import load_topology, parse_topology
 from fenceline.report.drawing.lanes import resource_lanes
 from tests.model.sample import raw
-from tests.stacks.test_cib import changed, cib, pairs, primitive
+from tests.stacks.pacemaker.cib_helpers import changed, cib, pairs, primitive
 
 
 def test_postgresql_in_the_cib():

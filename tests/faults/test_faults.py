@@ -12,26 +12,7 @@ from fenceline.faults import FAULTS, make_fault
 from fenceline.machines.protocol import Power
 from fenceline.model.load import load_topology
 from tests.fakes import make_cluster
-
-NODE = "rs-01"
-
-
-def ticking(cluster, node=NODE, while_off=False):
-    """Make the node's agent tick while its machine runs."""
-
-    def tick():
-        if while_off or cluster.machines[node].power() is Power.ON:
-            cluster.log.record("guest", node, "tick", {})
-
-    return cluster.clock.every(0.25, tick)
-
-
-def inject(cluster, name, **parameters):
-    """Inject a fault without confirming it, and return the fault and its start time."""
-    fault, since = make_fault(name, **parameters), cluster.clock.now_ns()
-    fault.inject(cluster)
-    return fault, since
-
+from tests.faults.faults_helpers import NODE, inject, ticking
 
 # -- nodes ---------------------------------------------------------------------------------------------------------
 
@@ -488,7 +469,7 @@ def test_standby_of_a_node_that_the_cluster_does_not_list(cluster):
 
 
 @pytest.mark.parametrize(
-    ("name", "key", "value", "was_ignored"),
+    ("name", "key", "value", "undone"),
     [("maintenance", "maintenance-mode", "true", "false"), ("fencing-off", "stonith-enabled", "false", "true")],
 )
 def test_cluster_property_is_set_and_restored(cluster, name, key, value, undone):

@@ -14,37 +14,12 @@ from fenceline.faults.background import worker_of
 from fenceline.faults.machine import clock
 from fenceline.faults.machine.clock import _SET_TICK_SCRIPT
 from fenceline.faults.provisioned import PROVISIONED
-from fenceline.guest.ssh import Result
 from fenceline.machines.protocol import Power
 from fenceline.model.load import load_topology, parse_topology
 from fenceline.observe.log import EventLog
 from tests.clocks import FakeClock
+from tests.faults.guest_effects_helpers import Guest
 from tests.model.sample import raw
-
-
-class Guest:
-    """Answers each command that contains a known text. The answer that was added last wins."""
-
-    def __init__(self, log: EventLog, node: str) -> None:
-        self.log, self.node = log, node
-        self.expect_reply: list[tuple[str, int, object, str]] = []
-        self.asked: list[str] = []
-
-    def answers(self, part: str, out: object = "", status: int = 0, err: str = "") -> None:
-        self.expect_reply.insert(0, (part, status, out, err))
-
-    def run(self, command, within=30.0, check=True, text=None):
-        line = command if isinstance(command, str) else " ".join(command)
-        self.asked.append(line)
-        for part, status, out, err in self.expect_reply:
-            if part in line:
-                if isinstance(out, Exception):
-                    raise out
-                return Result(line, status, out() if callable(out) else str(out), err, 0.0)
-        return Result(line, 0, "", "", 0.0)
-
-    def wait(self, within):
-        return 0.0
 
 
 @pytest.fixture

@@ -17,7 +17,7 @@ import pytest
 from fenceline.core.errors import MachineError
 from fenceline.host import process
 from tests.clocks import WAIT_TIMEOUT_S, eventually
-from tests.test_imports import MODULES
+from tests.sources import MODULES
 
 
 @pytest.fixture

@@ -22,6 +22,7 @@ from fenceline.observe.database_sessions import MysqlSession
 from fenceline.observe.dialogue import Answer
 from fenceline.observe.mysql import MysqlDialogue, packet
 from tests.clocks import WAIT_TIMEOUT_S
+from tests.observe.mysql_helpers import run_dialogue
 
 # recorded on node1 of mysql-iscsi
 GREETING = bytes.fromhex(
@@ -41,17 +42,6 @@ BAD_SQL = bytes.fromhex(
     "2d000001ff1e04233432533232556e6b6e6f776e20636f6c756d6e20276e6f7468696e672720696e202753454c45435427"
 )
 TOO_MANY = bytes.fromhex("17000000ff1004546f6f206d616e7920636f6e6e656374696f6e73")
-
-
-def run_dialogue(dialogue, raw, step):
-    """Feed ``raw`` to a dialogue in chunks of ``step`` bytes. Return all that it sends, and its answer."""
-    sent = b""
-    for index in range(0, len(raw), step):
-        response = dialogue.feed(raw[index : index + step])
-        if isinstance(response, Answer):
-            return sent, response
-        sent += response
-    return sent, None
 
 
 @pytest.mark.parametrize("step", [1, 3, 1000])

@@ -14,7 +14,7 @@ from fenceline.observe.dialogue import Answer, HttpDialogue
 from fenceline.observe.pgsql import PgsqlDialogue, message
 from fenceline.observe.redis import RedisDialogue
 from tests.clocks import WAIT_TIMEOUT_S
-from tests.observe.test_mysql import run_dialogue
+from tests.observe.mysql_helpers import run_dialogue
 
 READY = message(b"Z", b"I")
 LOGIN = message(b"R", b"\0\0\0\0") + message(b"S", b"server_version\x0015.10\0") + message(b"K", b"12345678") + READY

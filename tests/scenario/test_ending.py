@@ -21,8 +21,8 @@ from fenceline.model.verdict import Verdict
 from fenceline.observe.log import EventLog
 from fenceline.scenario.ending import heal_and_recover, reason_to_skip_recovery, settle
 from tests.fakes import make_cluster
+from tests.judge.invariants.recovery_helpers import base
 from tests.judge.logs import A, B, Log, green, topology
-from tests.judge.test_recovery import base
 
 
 @pytest.fixture

@@ -20,7 +20,7 @@ from fenceline.scenario.feature_checks import (
     tag_problems,
     title_problems,
 )
-from tests.scenario.test_plugin import session
+from tests.plugin_helpers import session
 
 UP = 'Given the topology "web-iscsi" is up and "web" is answering'
 

@@ -9,7 +9,7 @@ import pytest
 from fenceline.model.run_folder import without_repetition
 from fenceline.report.stats import Duration
 from fenceline.scenario.gates import Gate
-from tests.scenario.test_plugin import session
+from tests.plugin_helpers import session
 
 FEATURE = """
     Feature: Gates

@@ -11,7 +11,7 @@ from fenceline.core.errors import ClusterError, FaultError
 from fenceline.model.event import Event
 from fenceline.scenario.anchors import anchor_predicate
 from fenceline.scenario.sweep_step import SweepRange, arm_sweep, is_swept
-from tests.scenario.test_plugin import CONFTEST, session
+from tests.plugin_helpers import CONFTEST, session
 
 S = 10**9
 TRACE = [

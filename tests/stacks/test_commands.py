@@ -10,7 +10,7 @@ from fenceline.model.load import load_topology
 from fenceline.stacks.base import ABILITIES, SessionStack, make_stack, require_ability
 from fenceline.stacks.state import ClusterState, MemberState
 from tests.fakes import FakeSession
-from tests.stacks.test_stack_states import HB_ACTIVE, HB_STOPPED, MASTER
+from tests.stacks.stack_states_helpers import HB_ACTIVE, HB_STOPPED, MASTER
 
 
 def online(*names):

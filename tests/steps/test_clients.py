@@ -17,22 +17,22 @@ def log(error: str = "no answer within 2 s", kind: str = "append") -> logs.Log:
     )
 
 
-def test_only_a_pause(judged):  # noqa: F811 - the fixture
+def test_only_a_pause(judged):
     green(clients.only_a_pause, judged(log()), "web", "3.5")
     red(clients.only_a_pause, judged(log()), "web", "3", match=r"web was down for 3\.1\d s, at most 3 s were")
 
 
 @pytest.mark.parametrize("error", ["status 500", "Connection refused", "connected, then: Connection reset by peer"])
-def test_error_is_not_a_pause(judged, error):  # noqa: F811 - the fixture
+def test_error_is_not_a_pause(judged, error):
     red(clients.only_a_pause, judged(log(error)), "web", "60", match=f"1 requests of web's client .* '{error}'")
 
 
-def test_unfinished_outage_is_not_a_pause(judged):  # noqa: F811 - the fixture
+def test_unfinished_outage_is_not_a_pause(judged):
     gone = logs.Log().baseline().ready(2.0).ticks(0.1, 40, logs.A, logs.B).good(0.1, 20, logs.A).bad(20, 39).end(40)
     red(clients.only_a_pause, judged(gone), "web", "15", match="web was down for at least")
 
 
-def test_a_new_owner_announced_itself(judged):  # noqa: F811 - the fixture
+def test_a_new_owner_announced_itself(judged):
     def moved():
         log = logs.Log().watch_links(0.05).baseline().ready(2).ticks(0.1, 40, logs.A, logs.B)
         return log.vip(9.5, logs.A, False).vip(10, logs.B)

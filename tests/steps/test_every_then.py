@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 from pytest_bdd.steps import step_function_context_registry
 
-from tests.steps.test_invariants import BROKEN
+from tests.steps.invariants_helpers import BROKEN
 
 #: Then steps that only wait, and so cannot fail.
 DEMANDS_NOTHING = {"time_passes"}

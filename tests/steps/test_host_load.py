@@ -17,7 +17,7 @@ def record_host_delay(context, seconds: float, period_s: float) -> None:
     )
 
 
-def test_miss_within_the_host_delay_is_undecided(context, emit):  # noqa: F811
+def test_miss_within_the_host_delay_is_undecided(context, emit):
     fault_was(context, 8)
     emit("rs-01", "power.off", why="fence")
     red(assertions.is_fenced, context, A, "5", match="too late, after 8.0 s; 5 s were allowed$")
@@ -30,14 +30,14 @@ def test_miss_within_the_host_delay_is_undecided(context, emit):  # noqa: F811
         assertions.is_fenced(context, A, "5")
 
 
-def test_timely_event_passes_despite_host_delay(context, emit):  # noqa: F811
+def test_timely_event_passes_despite_host_delay(context, emit):
     fault_was(context, 1)
     record_host_delay(context, 1.0, 1)
     emit("rs-01", "power.off", why="fence")
     green(assertions.is_fenced, context, A, "5")
 
 
-def test_wait_is_extended_by_the_host_delay(context, emit):  # noqa: F811
+def test_wait_is_extended_by_the_host_delay(context, emit):
     fault_was(context, 5)
     record_host_delay(context, 4.0, 5)
     context.clock.soon(0.3, lambda: emit("rs-01", "power.off", why="fence"))

@@ -7,7 +7,7 @@ import pytest
 from fenceline.core.errors import ClusterError, FaultError, Undecided
 from fenceline.model.verdict import Verdict
 from fenceline.steps import interruptions, waiting
-from tests.cluster.test_services import answers
+from tests.cluster.services_helpers import answers
 from tests.steps.colours import green, red
 
 

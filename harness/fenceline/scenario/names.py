@@ -20,8 +20,7 @@ FENCELINE = "fenceline"
 
 def is_scenario(item: Any) -> bool:
     """Return whether pytest's ``item`` runs on a cluster, whether it is written in Gherkin or in Python."""
-    fixtures = getattr(item, "fixturenames", ())
-    return bool(item.get_closest_marker(FENCELINE)) or FENCELINE in fixtures or CONTEXT_FIXTURE in fixtures
+    return bool(item.get_closest_marker(FENCELINE)) or CONTEXT_FIXTURE in getattr(item, "fixturenames", ())
 
 
 def marker_option(item: Any, name: str) -> Any:

@@ -6,7 +6,7 @@ from collections.abc import Iterator
 from dataclasses import replace
 from itertools import pairwise
 
-from fenceline.judge.timeline.causes import Cause, Causes, Split, causes_of
+from fenceline.judge.timeline.causes import Cause, Split, causes_of
 from fenceline.judge.timeline.fencings import fencing_events
 from fenceline.judge.timeline.history import History
 from fenceline.judge.timeline.intervals import Span, to_ns
@@ -24,36 +24,65 @@ def monitor_timeout_ns(topology: Topology) -> int:
 
 
 def faults_behind(history: History, interruption: Interruption) -> Iterator[Cause]:
-    """Yield the faults that may explain ``interruption``, latest first."""
-    topology, causes, owner, at_ns = history.topology, causes_of(history), interruption.old_owner, interruption.start_ns
-    related = (required_services if interruption.is_in_place else coupled_services)(topology, interruption.service)
-    machines = {owner, *filter(None, map(topology.storage_host, related))}
+    """Yield the faults that may explain ``interruption``, latest first: those that hit it, and were not long over."""
+    for cause in reversed(causes_of(history).faults):
+        if cause.span.start_ns > interruption.start_ns or not _hits(history, interruption, cause):
+            continue
+        if _is_recent(history, interruption, cause) or _was_deferred(history, interruption, cause):
+            yield cause
+
+
+def _related_services(topology: Topology, interruption: Interruption) -> frozenset[str]:
+    """Return the services whose failure would restart the interrupted one, or would move it if it has moved."""
+    return (required_services if interruption.is_in_place else coupled_services)(topology, interruption.service)
+
+
+def _affects(topology: Topology, interruption: Interruption, impact: Impact) -> bool:
+    return any(
+        affects_service(topology, name, interruption.old_owner, impact, in_place=interruption.is_in_place)
+        for name in _related_services(topology, interruption)
+    )
+
+
+def _hits(history: History, interruption: Interruption, cause: Cause) -> bool:
+    """Return whether ``cause`` is a reason to stop the service on its node, regardless of when it was active."""
+    owner, impact = interruption.old_owner, cause.impact
+    # A VRRP node gives up its address when its cable is cut, even if it has no peer to be split from.
+    if owner in cause.record.begin.targets and impact.dead_links and lost_carrier(history, interruption):
+        return True
+    if any((name, owner) in impact.unmanaged_on for name in _related_services(history.topology, interruption)):
+        impact = replace(impact, ineligible=impact.ineligible - {owner})  # nothing is stopped on that node
+    return _affects(history.topology, interruption, impact)
+
+
+def _is_recent(history: History, interruption: Interruption, cause: Cause) -> bool:
+    """Return whether the cluster may still have been reacting to ``cause`` when it began to stop the service."""
+    topology, owner = history.topology, interruption.old_owner
     # By choosing a node, the cluster shows that it has finished with the faults that had ended there.
     was_chosen = topology.services[interruption.service].active == "one" and not was_moved_by_hand(
         history, interruption
     )
+    if was_chosen and cause.record.span.end_ns <= interruption.moving_since_ns:
+        return False
+    since_ns = max(cause.span.start_ns, stop_begun_ns(history, interruption) - _hang_ns(topology, interruption, cause))
+    storage_hosts = filter(None, map(topology.storage_host, _related_services(topology, interruption)))
+    return any(causes_of(history).applies_to(cause, machine, since_ns) for machine in (owner, *storage_hosts))
 
-    def is_affected(impact: Impact) -> bool:
-        return any(
-            affects_service(topology, name, owner, impact, in_place=interruption.is_in_place) for name in related
-        )
 
-    for cause in (cause for cause in reversed(causes.faults) if cause.span.start_ns <= at_ns):
-        impact = cause.impact
-        if any((name, owner) in impact.unmanaged_on for name in related):
-            impact = replace(impact, ineligible=impact.ineligible - {owner})  # nothing is stopped on that node
-        # Monitors may hang under a fault, but not one that takes down the node itself or merely makes it ineligible.
-        elsewhere = {name: getattr(impact, name) - {owner} for name in ("lost", "left", "ineligible")}
-        hang_ns = monitor_timeout_ns(topology) if is_affected(replace(impact, **elsewhere)) else 0
-        since_ns = max(cause.span.start_ns, stop_begun_ns(history, interruption) - hang_ns)
-        ended_before_move = was_chosen and cause.record.span.end_ns <= interruption.moving_since_ns
-        is_recent = not ended_before_move and any(causes.applies_to(cause, node, since_ns) for node in machines)
-        # A VRRP node gives up its address when its cable is cut, even if it has no peer to be split from.
-        has_cut_cable = (
-            owner in cause.record.begin.targets and impact.dead_links and lost_carrier(history, interruption)
-        )
-        if (is_affected(impact) or has_cut_cable) and (is_recent or _was_deferred(causes, related, cause, at_ns)):
-            yield cause
+def _hang_ns(topology: Topology, interruption: Interruption, cause: Cause) -> int:
+    """Return how long ``cause`` may make a monitor hang: not at all if it only takes the node itself away."""
+    impact, owner = cause.impact, {interruption.old_owner}
+    rest = replace(impact, lost=impact.lost - owner, left=impact.left - owner, ineligible=impact.ineligible - owner)
+    return monitor_timeout_ns(topology) if _affects(topology, interruption, rest) else 0
+
+
+def _was_deferred(history: History, interruption: Interruption, cause: Cause) -> bool:
+    """Return whether the service was unmanaged during ``cause``, and has only just become managed again."""
+    related = _related_services(history.topology, interruption)
+    return any(
+        related & other.impact.unmanaged and interruption.start_ns in Span(other.record.span.end_ns, other.span.end_ns)
+        for other in causes_of(history).during(cause.span)
+    )
 
 
 def lost_carrier(history: History, interruption: Interruption) -> bool:
@@ -72,14 +101,6 @@ def was_moved_by_hand(history: History, interruption: Interruption) -> bool:
     )
 
 
-def _was_deferred(causes: Causes, related: frozenset[str], cause: Cause, ns: int) -> bool:
-    """Return whether the service was unmanaged during ``cause``, and has only just become managed again."""
-    return any(
-        related & other.impact.unmanaged and ns in Span(other.record.span.end_ns, other.span.end_ns)
-        for other in causes.during(cause.span)
-    )
-
-
 def splits_behind(history: History, interruption: Interruption) -> Iterator[Split]:
     """Yield the splits that may explain ``interruption``, latest first.
 
@@ -89,9 +110,8 @@ def splits_behind(history: History, interruption: Interruption) -> Iterator[Spli
     owner, at_ns = interruption.old_owner, interruption.start_ns
     for split in causes_of(history).splits_against(owner, at_ns):
         fenced = {event.node for event in fencing_events(history, during=Span(split.cut_ns, at_ns - 1))}
-        if _is_being_shut_down(history, owner, at_ns) or not any(
-            owner in side and fenced - side for side in split.sides
-        ):
+        is_decided = any(owner in side and fenced - side for side in split.sides)
+        if not is_decided or _is_being_shut_down(history, owner, at_ns):
             yield split
 
 

@@ -1,8 +1,0 @@
-"""A short run of the fuzzer for ``adopt``."""
-
-from tests.accept.fuzz import examples, failures
-
-
-def test_corrupted_configuration_gives_a_project_or_an_error_message():
-    for index, files in enumerate(examples()):
-        assert list(failures(files, 2, index)) == []

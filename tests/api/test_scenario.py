@@ -1,0 +1,154 @@
+"""Tests in Python, in a separate pytest on fake clusters. The real judge gives the result of the steps."""
+
+from __future__ import annotations
+
+import json
+import re
+import textwrap
+
+import pytest
+
+from tests.plugin_helpers import CONFTEST, session
+
+#: A fake cluster has no clients, so the other checks would make every run BROKEN.
+ONLY_STEPS = f"""{CONFTEST}
+def judge_steps(events, topology):
+    events = list(events)
+    (steps,) = (result for result in real_judge(events, topology).results if result.check == "steps")
+    kinds = {{event.kind for event in events}}
+    verdict = Verdict.INVALID if "fault.unconfirmed" in kinds else steps.verdict
+    verdict = Verdict.BROKEN if "broken" in kinds else verdict
+    return Judgement(verdict, (CheckResult("steps", verdict, steps.reason),), (), real_judge(events, topology).figures)
+
+fenceline.scenario.run.judge = fenceline.scenario.ending.judge = judge_steps
+"""
+#: {name: (the test's body, the verdict)}
+CASES = {
+    "passes": ("assert fenceline.node('the standby') in fenceline.members", "PASS"),
+    "asserts": ("assert fenceline.service == 'other'", "FAIL"),
+    "fails": ("pytest.fail('no')", "FAIL"),
+    "asserts_in_a_library": ("unittest.TestCase().assertEqual(1, 2)", "FAIL"),
+    "asserts_in_a_callback": ("fenceline.expect_condition(lambda: check(False), 'x', within_s=1)", "FAIL"),
+    "misses_a_deadline": ("fenceline.expect_fenced('rs-01', within_s=1)", "FAIL"),
+    "catches_a_failure": ("with pytest.raises(AssertionError): fenceline.expect_fenced(within_s=1)", "FAIL"),
+    "fails_a_step_by_its_text": ("fenceline.step('Then somebody is fenced within 1 second')", "FAIL"),
+    "waits_for_an_event": ("fenceline.expect_event(events.Paused, within_s=1)", "FAIL"),
+    "fails_and_skips": (
+        "with contextlib.suppress(AssertionError): fenceline.expect_fenced(within_s=1)\n    pytest.skip()",
+        "FAIL",
+    ),
+    "trips_fenceline": (
+        "fenceline._context.run.log.node_logs = None; fenceline.step('Then a log contains \"x\"')",
+        "BROKEN",
+    ),
+    "has_a_bug": ("{}['x']", "BROKEN"),
+    "names_no_fault": ("fenceline.inject('power-of', node='rs-01')", "INVALID"),
+    "names_no_step": ("fenceline.step('Then all is well')", "INVALID"),
+    "names_no_service": ("fenceline.expect_answers(service='wbe')", "INVALID"),
+    "skips": ("pytest.skip('later')", "UNKNOWN"),
+}
+HEAD = """\
+import contextlib, unittest, pytest
+from fenceline import events
+
+pytestmark = pytest.mark.fenceline("web-iscsi")
+
+def check(value):
+    assert value
+
+@pytest.fixture
+def prepared(fenceline):
+    assert fenceline.service == "other"
+
+def test_fixture_asserts(prepared):
+    pass
+
+def test_subtest_asserts(fenceline, subtests):
+    with subtests.test():
+        assert False
+"""
+VERDICTS = {name: verdict for name, (_, verdict) in CASES.items()} | {
+    "fixture_asserts": "FAIL",
+    "subtest_asserts": "FAIL",
+}
+
+
+def run(folder, code, *options):
+    (folder / "test_own.py").write_text(textwrap.dedent(code))
+    return session(folder, options=options, conftest=ONLY_STEPS)
+
+
+def verdicts(folder):
+    return {
+        json.loads(path.with_name("run.json").read_text())["origin"].partition("::test_")[2]: json.loads(
+            path.read_text()
+        )["verdict"]
+        for path in folder.glob("runs/2*/verdict.json")
+    }
+
+
+@pytest.fixture(scope="module")
+def cases(tmp_path_factory):
+    tests = "".join(f"\ndef test_{name}(fenceline):\n    {body}\n" for name, (body, _) in CASES.items())
+    folder = tmp_path_factory.mktemp("api")
+    return run(folder, HEAD + tests, f"--alluredir={folder / 'allure'}")
+
+
+def test_the_saved_verdict_says_whose_failure_it_was(cases):
+    assert verdicts(cases.folder) == VERDICTS, cases.output
+
+
+def test_pytest_fails_all_but_the_pass_and_the_skip(cases):
+    for name in CASES:
+        assert cases.phase(name)["outcome"] == {"passes": "passed", "skips": "skipped"}.get(name, "failed"), name
+    assert re.search(r'"test_own.py:\d+" failed at .*\'web\' == \'other\'', cases.output)
+
+
+def test_allure_shows_the_calls_as_steps(cases):
+    results = {
+        each["name"]: each
+        for each in map(json.loads, map(type(cases.folder).read_text, cases.folder.glob("allure/*-result.json")))
+    }
+    assert results["test_trips_fenceline"]["status"] == "broken"
+    assert results["test_misses_a_deadline"]["status"] == "failed"
+    assert "expect_fenced('rs-01', within_s=1)" in json.dumps(results["test_misses_a_deadline"])
+
+
+def test_topologies_and_repetitions_multiply_also_under_xdist(tmp_path):
+    code = """
+        import pytest
+
+        @pytest.mark.fenceline("web-iscsi", "web-iscsi-3", repeat=2, changes={"boot_time": "7s"})
+        def test_size(fenceline):
+            assert len(fenceline.members) == 2
+    """
+    done = run(tmp_path, code, "-n1")
+    assert verdicts(tmp_path) == {
+        f"size[{name}-{number}]": verdict
+        for name, verdict in (("web-iscsi", "PASS"), ("web-iscsi-3", "FAIL"))
+        for number in (1, 2)
+    }
+    assert "failover times" in done.output and "Failures that this table does not show" not in done.output
+
+
+@pytest.mark.parametrize(
+    ("marker", "parameter", "message"),
+    [
+        ("", "fenceline", "needs a topology"),
+        ("@pytest.mark.fenceline('web-iscsi')", "", "would not use its topology"),
+        ("@pytest.mark.fenceline('web-iscsi', change={})", "fenceline", "the marker has no option 'change'"),
+    ],
+)
+def test_a_wrong_use_of_the_marker_names_the_test(tmp_path, marker, parameter, message):
+    done = run(tmp_path, f"import pytest\n{marker}\ndef test_x({parameter}): pass")
+    assert done.code == pytest.ExitCode.USAGE_ERROR and re.search(rf"test_own.py:\d: test_x.* {message}", done.output)
+
+
+def test_an_attached_cluster_runs_no_python_test(tmp_path):
+    done = run(
+        tmp_path,
+        "import pytest\n@pytest.mark.fenceline('web-iscsi')\ndef test_x(fenceline): 1 / 0",
+        "--driver=attach",
+        "--live",
+    )
+    assert done.code == 0 and "a real cluster runs only Gherkin" in done.output

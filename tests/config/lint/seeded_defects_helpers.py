@@ -1,0 +1,1351 @@
+"""What test_seeded_defects.py shares with other tests."""
+
+WAL = """
+resource wal {
+    device /dev/drbd1;
+    disk /dev/vg0/wal;
+    meta-disk internal;
+    on db1 { address 172.20.20.1:7789; }
+    on db2 { address 172.20.20.2:7789; }
+}
+"""
+LVS = """
+virtual_server 172.21.5.11 443 {§
+    lvs_sched rr
+    real_server 172.21.6.21 443 {
+        TCP_CHECK {
+        }
+    }
+}
+"""
+PING = """\
+primitive gw ocf:pacemaker:ping params host_list=10.20.4.1 multiplier=100 \\
+	op start timeout=60s op stop timeout=20s op monitor interval=10s timeout=60s
+clone cl-gw gw
+location online g-web rule -inf: not_defined pingd or pingd number:lt 100
+location l-fence-alpha"""
+REPLICAS = """\
+primitive db mariadb params node_list="alpha beta" \\
+	op start timeout=120s op stop timeout=120s op promote timeout=120s op demote timeout=120s \\
+	op monitor interval=20s timeout=30s op monitor interval=10s timeout=30s role=Promoted
+clone cl-db db meta promotable=true notify=true
+location l-fence-alpha"""
+TARGET = """\
+primitive shut portblock params ip=10.20.4.80 portno=3260 protocol=tcp action=block \\
+	op start timeout=20s op stop timeout=20s op monitor interval=10s timeout=20s
+primitive unit iSCSILogicalUnit params target_iqn=iqn.2020-01.net:a lun=1 path=/dev/sdx \\
+	op start timeout=20s op stop timeout=20s op monitor interval=10s timeout=20s
+primitive open portblock params ip=10.20.4.80 portno=3260 protocol=tcp action=unblock \\
+	op start timeout=20s op stop timeout=20s op monitor interval=10s timeout=20s
+group g-web shut unit open"""
+GALERA = """\
+primitive db galera params two_node_mode=true wsrep_cluster_address="gcomm://alpha,beta" \\
+	op start timeout=120s op stop timeout=120s op promote timeout=300s op demote timeout=120s \\
+	op monitor interval=20s timeout=30s op monitor interval=10s timeout=30s role=Promoted
+clone cl-db db meta promotable=true promoted-max=2
+location l-fence-alpha"""
+SAP = """\
+primitive ascs SAPInstance params InstanceName=QAS_ASCS00_a \\
+	op start timeout=180s op stop timeout=240s op monitor interval=11s timeout=60s
+primitive ers SAPInstance params InstanceName=QAS_ERS01_b IS_ERS=true \\
+	op start timeout=180s op stop timeout=240s op monitor interval=11s timeout=60s
+colocation apart -5000: ers ascs
+location l-fence-alpha"""
+PROXY = """\
+primitive proxy systemd:haproxy op start timeout=100s op stop timeout=100s op monitor interval=10s timeout=100s
+clone cl-proxy proxy
+primitive ip2 IPaddr2 params ip=10.20.4.81 op monitor interval=10s timeout=20s
+order proxy-first Optional: cl-proxy ip2
+colocation beside inf: ip2 cl-proxy
+location l-fence-alpha"""
+HEURISTICS = """\
+		heuristics {
+			mode: on
+			timeout: 5000
+			exec_gw: /usr/bin/ping -c1 10.50.3.254
+		}
+"""
+#: (rule id, case number, {file: [(old text, new text)]})
+SEEDED_DEFECTS = [
+    ("ping-ineffective", "01", {"crm.txt": [("location l-fence-alpha", PING.replace("10.20.4.1 ", "alpha§ "))]}),
+    (
+        "ping-ineffective",
+        "01",
+        {
+            "crm.txt": [
+                (
+                    "location l-fence-alpha",
+                    PING.replace("rule -inf: not_defined pingd or pingd number:lt 100", "rule -inf: pingd gt 0§"),
+                )
+            ]
+        },
+    ),
+    # One line causes several problems, and is reported once.
+    (
+        "storage-constraint-missing",
+        "05",
+        {"setup.sh": [("timeout=20s on-fail=fence --group locking", "timeout=20s on-fail=fence§")]},
+    ),
+    (
+        "node-without-fence-device",
+        "05",
+        {
+            "setup.sh": [
+                ("username=ADMIN password=sm1", "username=ADMIN§ password=sm1"),
+                ("pcmk_host_list=gamma3", "pcmk_host_list=gamma2"),
+            ]
+        },
+    ),
+    (
+        "node-without-fence-device",
+        "07",
+        {"crm.txt": [("primitive vcenter", "primitive§ vcenter"), (";forge-b:forge-b_prod", "")]},
+    ),
+    (
+        "keepalived-ineffective-weight",
+        "09",
+        {
+            "checks.conf": [("weight -60", "weight -60§")],
+            **{f"lb{number}/keepalived.conf": [("    sync_group_tracking_weight\n", "")] for number in (1, 2)},
+        },
+    ),
+    (
+        "keepalived-sync-group-single-member",
+        "09",
+        {"lb1/keepalived.conf": [("    group {", "    group {§"), ("        PUBLIC6\n", "")]},
+    ),
+    (
+        "heartbeat-misspelt-node",
+        "08",
+        {f"{name}/ha.cf": [("node\t\talpha", "node\t\talpha§"), ("node\t\tbeta\n", "")] for name in ("alpha", "beta")},
+    ),
+    ("token-short", "10", {"cluster.conf": [('token="21000"', 'token="210"§')]}),
+    ("misspelt-application-path", "10", {"cluster.conf": [('"/srv/orders/my.cnf"', '"/srv/order/my.cnf"§')]}),
+    (
+        "group-out-of-order",
+        "01",
+        {
+            "crm.txt": [
+                ("primitive p-vg-web", "primitive§ p-vg-web"),
+                ("g-web p-iscsi-www p-vg-web", "g-web p-vg-web p-iscsi-www"),
+            ]
+        },
+    ),
+    (
+        "group-out-of-order",
+        "02",
+        {"crm.txt": [("primitive pg ", "primitive§ pg "), ("fs_pg pg ip_pg", "pg fs_pg ip_pg")]},
+    ),
+    (
+        "document-root-not-on-shared-storage",
+        "01",
+        {"sites-available-intraweb.conf": [("DocumentRoot /srv/www/htdocs", "DocumentRoot /var/www/html§")]},
+    ),
+    (
+        "fence-targets-swapped",
+        "01",
+        {"crm.txt": [("list=alpha", "list=X§"), ("list=beta", "list=alpha¤"), ("list=X", "list=beta")]},
+    ),
+    ("duplicate-vip", "04", {"nas-cluster.sh": [("ip=10.40.130.40", "ip=10.40.120.40§")]}),
+    ("undefined-node-attribute", "07", {"crm.txt": [("rack eq r12", "rack eq r21§")]}),
+    ("undefined-node-attribute", "07", {"crm.txt": [("rack eq r12", "rak eq r12§")]}),
+    (
+        "undefined-node-attribute",
+        "03",
+        {
+            "cib.xml": [
+                (
+                    '<rsc_location id="not-self.db1"',
+                    (
+                        '<rsc_location id="east" rsc="grp.mariadb"><rule id="east-r" score="9">\n<expression '
+                        'id="east-e" '
+                        'attribute="datacentre" operation="eq" value="east1"/>§\n</rule></rsc_location>\n'
+                        '<rsc_location id="not-self.db1"'
+                    ),
+                )
+            ]
+        },
+    ),
+    ("colocation-without-score", "06", {"cib.xml": [('score="2000" rsc="rsc_ip', '§rsc="rsc_ip')]}),
+    ("date-spec-never-matches", "11", {"cib.xml": [('hours="0-5"', '§hours="22-5"')]}),
+    (
+        "agent-address-not-colocated",
+        "04",
+        {"nas-cluster.sh": [("source_host=10.40.120.40", "source_host=10.40.120.41§")]},
+    ),
+    ("agent-address-not-colocated", "04", {"nas-cluster.sh": [("\tnfs_shared", "\tnfs_ip=10.40.120.4 nfs_shared§")]}),
+    ("listens-on-wrong-address", "03", {"60-ha.cnf": [("0.0.0.0", "10.31.7.21§")]}),
+    ("listens-on-wrong-address", "09", {"haproxy.cfg": [("172.21.5.10:80", "172.21.5.19:80§")]}),
+    ("database-loopback-only", "03", {"60-ha.cnf": [("0.0.0.0", "127.0.0.1§")]}),
+    ("database-loopback-only", "02", {"postgresql.conf": [("'*'", "'localhost'§")]}),
+    ("haproxy-nonlocal-bind", "09", {"haproxy.cfg": [("172.21.5.10:80 transparent", "172.21.5.10:80§")]}),
+    ("data-not-on-shared-storage", "04", {"nas-cluster.sh": [("infodir=/srv/nas/state", "infodir=/var/lib/nfs§")]}),
+    (
+        "data-not-on-shared-storage",
+        "04",
+        {"nas-cluster.sh": [("\tdirectory=/srv/nas/projects", "\tdirectory=/srv/nas/project§")]},
+    ),
+    ("data-not-on-shared-storage", "03", {"60-ha.cnf": [("/var/lib/mysql-ha", "/var/lib/mysql§")]}),
+    (
+        "data-not-on-shared-storage",
+        "02",
+        {"postgresql.conf": [("directory = '/srv/pg/main'", "directory = '/var/pg'§")]},
+    ),
+    ("duplicate-mount-point-or-fsid", "04", {"nas-cluster.sh": [("fsid=12", "fsid=11§")]}),
+    (
+        "duplicate-mount-point-or-fsid",
+        "04",
+        {"nas-cluster.sh": [('directory="/srv/nas/$fs"', 'directory="/srv/nas/home"§')]},
+    ),
+    ("wrong-volume-group-activated", "01", {"crm.txt": [("vgname=vg_web", "vgname=vg_www§")]}),
+    (
+        "utilization-exceeded-or-ignored",
+        "11",
+        {
+            "cib.xml": [
+                (
+                    'id="vm-mail-hv_memory" name="hv_memory" value="32000"',
+                    '§id="vm-mail-hv_memory" name="hv_memory" value="128000"',
+                )
+            ]
+        },
+    ),
+    (
+        "utilization-exceeded-or-ignored",
+        "11",
+        {"cib.xml": [('id="vm-mail-hv_memory" name="hv_memory"', '§id="vm-mail-memory" name="memory"')]},
+    ),
+    (
+        "fence-targets-swapped",
+        "07",
+        {"crm.txt": [("forge-a:forge-a_prod;forge-b:forge-b_prod", "forge-a:forge-b_prod;§forge-b:forge-a_prod")]},
+    ),
+    (
+        "fence-targets-swapped",
+        "01",
+        {
+            "crm.txt": [
+                ("lanplus=1 pcmk_host_list=alpha", "lanplus=1 §pcmk_host_list=BETA"),
+                ("list=beta", "list=alpha§"),
+                ("BETA", "beta"),
+                ("fence-alpha -inf: alpha", "fence-alpha -inf: beta"),
+                ("fence-beta -inf: beta", "fence-beta -inf: alpha"),
+            ]
+        },
+    ),
+    (
+        "fence-targets-swapped",
+        "01",
+        {"crm.txt": [("10.20.9.11", "10.20.9.1X§"), ("10.20.9.12", "10.20.9.11¤"), ("1X", "12")]},
+    ),
+    ("fence-plug-mapped-twice", "04", {"nas-cluster.sh": [('nas2:4" pcmk_delay', 'nas2:3" §pcmk_delay')]}),
+    (
+        "duplicate-operation",
+        "03",
+        {
+            "cib.xml": [
+                (
+                    '<op id="fs.data-stop"',
+                    ('<op id="again" name="monitor" interval="20s" timeout="40s"/>¤\n<op id="fs.data-stop"'),
+                ),
+                ('<op id="fs.data-monitor"', '§<op id="fs.data-monitor"'),
+            ]
+        },
+    ),
+    ("anti-colocated-with-storage", "02", {"crm.txt": [("inf: grp_pg ms", "-inf: grp_pg §ms")]}),
+    ("colocation-reversed", "02", {"crm.txt": [("grp_pg ms_pgdata:Promoted", "§ms_pgdata:Promoted grp_pg")]}),
+    ("order-not-symmetrical", "02", {"crm.txt": [("grp_pg:start", "grp_pg:start §symmetrical=false")]}),
+    (
+        "sap-or-iscsi-parameter-mismatch",
+        "06",
+        {
+            "cib.xml": [
+                (
+                    'name="InstanceNumber" value="10" id="rsc_SAPHana_',
+                    '§name="InstanceNumber" value="00" id="rsc_SAPHana_',
+                )
+            ]
+        },
+    ),
+    ("sbd-settings", "06", {"sysconfig-sbd": [("SBD_PACEMAKER=yes", "SBD_PACEMAKER=no§")]}),
+    ("sbd-settings", "06", {"sysconfig-sbd": [("sbd0c", "sbd0d§")]}),
+    ("corosync-incomplete", "01", {"corosync.conf": [("crypto_hash: sha256", "crypto_hash: none§")]}),
+    ("corosync-incomplete", "02", {"corosync.conf": [("{\n    provider: corosync_votequorum\n", "{§\n")]}),
+    ("quorum-device-votes", "07", {"corosync.conf": [("votes: 1", "votes: 2§")]}),
+    ("node-names-differ", "02", {"corosync.conf": [("name: db2", "name: dbb2§")]}),
+    (
+        "keepalived-networks-differ",
+        "09",
+        {
+            "lb2/keepalived.conf": [
+                ("interface ens18\n    virtual_router_id 51", "interface ens19§\n    virtual_router_id 51")
+            ]
+        },
+    ),
+    ("keepalived-instances-differ", "09", {"lb2/keepalived.conf": [("src_ip 172.21.5.12", "src_ip 172.21.5.11§")]}),
+    (
+        "keepalived-no-gratuitous-arp",
+        "09",
+        {"lb1/keepalived.conf": [("virtual_router_id 51", ("virtual_router_id 51\n    garp_master_repeat 0§"))]},
+    ),
+    (
+        "keepalived-duplicate-address",
+        "09",
+        {
+            f"lb{number}/keepalived.conf": [
+                (
+                    "        2001:db8:5::10/64 dev ens18",
+                    "        2001:db8:5::10/64 dev ens18\n    }\n"
+                    "    virtual_ipaddress_excluded {\n        172.21.5.10/24§",
+                )
+            ]
+            for number in (1, 2)
+        },
+    ),
+    (
+        "keepalived-preempt-delay-ignored",
+        "09",
+        {
+            "lb1/keepalived.conf": [
+                (
+                    "BACKUP\n    interface ens18\n    virtual_router_id 51",
+                    ("MASTER\n    preempt_delay 60§\n    interface ens18\n    virtual_router_id 51"),
+                )
+            ]
+        },
+    ),
+    (
+        "heartbeat-ping-targets-cluster",
+        "08",
+        {f"{name}/ha.cf": [("192.168.77.1\n", "192.168.77.50§\n")] for name in ("alpha", "beta")},
+    ),
+    ("heartbeat-auth-key-missing", "08", {f"{name}/authkeys": [("auth 2", "auth 1§")] for name in ("alpha", "beta")}),
+    ("cman-incomplete-fencing-or-link", "10", {"cluster.conf": [('"ilo-gamma"/>', '"ilo-gama"/>§')]}),
+    (
+        "cman-incomplete-fencing-or-link",
+        "10",
+        {"cluster.conf": [('<altname name="gamma-hb2.example.com"/>', ""), ('nodeid="3"', '§nodeid="3"')]},
+    ),
+    ("drbd-invalid-device-or-address", "02", {"drbd.d/pgdata.res": [("$", WAL.replace("7789; }", "7788; }§"))]}),
+    ("drbd-invalid-device-or-address", "02", {"drbd.d/pgdata.res": [("$", WAL.replace("drbd1;", "drbd0;§"))]}),
+    (
+        "drbd-split-brain-discards-writes",
+        "02",
+        {"drbd.d/global_common.conf": [("1pri disconnect;", "1pri violently-as0p;§")]},
+    ),
+    (
+        "drbd-primary-at-boot",
+        "02",
+        {"drbd.d/global_common.conf": [("\twfc-timeout", "\tbecome-primary-on db1;§ wfc-timeout")]},
+    ),
+    (
+        "no-isolating-fence-device",
+        "01",
+        {
+            "crm.txt": [
+                (
+                    "location l-fence-alpha",
+                    (
+                        'primitive dump stonith:fence_kdump params pcmk_host_list="alpha beta" op monitor '
+                        "interval=60s\n"
+                        "fencing_topology beta: dump§\nlocation l-fence-alpha"
+                    ),
+                )
+            ]
+        },
+    ),
+    ("ping-ineffective", "01", {"crm.txt": [("location l-fence-alpha", PING.replace("lt 100", "lt 200§"))]}),
+    ("ping-ineffective", "01", {"crm.txt": [("location l-fence-alpha", PING.replace("10.20.4.1 ", "10.20.4.80 §"))]}),
+    (
+        "ping-ineffective",
+        "01",
+        {
+            "crm.txt": [
+                (
+                    "location l-fence-alpha",
+                    PING.replace("clone cl-gw gw\n", "").replace("primitive gw", "§primitive gw"),
+                )
+            ]
+        },
+    ),
+    (
+        "promotable-database-settings",
+        "01",
+        {"crm.txt": [("location l-fence-alpha", REPLICAS.replace("notify=true", "§"))]},
+    ),
+    (
+        "promotable-database-settings",
+        "01",
+        {"crm.txt": [("location l-fence-alpha", REPLICAS.replace('beta"', 'bta"§'))]},
+    ),
+    ("option-misspelt", "05", {"setup.sh": [("no-quorum-policy", "no-quorum-polcy§")]}),
+    ("option-misspelt", "05", {"setup.sh": [("=freeze", "=freez§")]}),
+    ("option-misspelt", "01", {"crm.txt": [("failure-timeout", "failure-timout§")]}),
+    ("option-misspelt", "01", {"crm.txt": [("failure-timeout", "failure_timeout§")]}),
+    ("option-misspelt", "01", {"crm.txt": [("pcmk_delay_base", "§pcmk_delay_bas")]}),
+    ("threshold-never-reached", "01", {"crm.txt": [("failure-timeout=600s", "failure-timeout=10s§")]}),
+    (
+        "monitor-start-delay-too-long",
+        "01",
+        {"crm.txt": [("op monitor interval=30s timeout=90s", "op monitor interval=30s timeout=90s start-delay=300s§")]},
+    ),
+    (
+        "vip-starts-before-nfs-exports",
+        "04",
+        {
+            "nas-cluster.sh": [
+                ("nic=bond0.120", "nic=bond0.120 --before nas_exp_home"),
+                ("create nas_ip_office", "§create nas_ip_office"),
+            ]
+        },
+    ),
+    ("quorum-device-inside-cluster", "07", {"corosync.conf": [("10.50.1.9", "10.50.3.20§")]}),
+    ("corosync-invalid-config", "03", {"corosync.conf": [("ip_version: ipv4", "ip_version: ipv6§")]}),
+    ("lvs-address-not-a-vip", "09", {f"lb{number}/keepalived.conf": [("$", LVS)] for number in (1, 2)}),
+    (
+        "keepalived-sync-group-unknown-member",
+        "09",
+        {f"lb{number}/keepalived.conf": [("        PUBLIC6\n", "        PUBLIC7§\n")] for number in (1, 2)},
+    ),
+    ("lvm-settings", "01", {"lvm.conf": [("$", '# lvm.conf\nglobal {\n\tsystem_id_source = "none"§\n}\n')]}),
+    ("multipath-queues-forever", "03", {"multipath.conf": [("$", "defaults {\n\tno_path_retry queue§\n}\n")]}),
+    (
+        "cluster-filesystem-mkfs-mismatch",
+        "05",
+        {"setup.sh": [("# job", "mkfs.gfs2 -j 3 -t rendr:scratch /dev/x§\n# job")]},
+    ),
+    (
+        "cluster-filesystem-mkfs-mismatch",
+        "05",
+        {"setup.sh": [("# job", "mkfs.gfs2 -j 2 -t render:scratch /dev/x§\n# job")]},
+    ),
+    ("mount-loses-writes", "01", {"crm.txt": [("noatime", "§noatime,nobarrier")]}),
+    ("mount-loses-writes", "08", {f"{name}/haresources": [("rw,hard", "§rw,soft")] for name in ("alpha", "beta")}),
+    (
+        "quorum-disk-min-score-too-high",
+        "10",
+        {
+            "cluster.conf": [
+                (
+                    '<cman expected_votes="3"/>',
+                    '<cman expected_votes="5"/>\n'
+                    '§<quorumd votes="2" min_score="3"><heuristic program="ping -c1 10.0.0.1" score="1"/></quorumd>',
+                )
+            ]
+        },
+    ),
+    ("consensus", "10", {"cluster.conf": [('consensus="26000"', '§consensus="20000"')]}),
+    ("pcs-setup-address-mismatch", "05", {"corosync.conf": [("ring0_addr: 10.66.1.3", "ring0_addr: 10.66.1.13§")]}),
+    (
+        "systemd-unit-managed-twice",
+        "07",
+        {
+            "crm.txt": [
+                ("primitive proxy", "¤primitive proxy"),
+                (
+                    "group forge data",
+                    (
+                        "primitive also systemd:nginx§ op start timeout=100s \\\n\top stop timeout=100s op monitor "
+                        "interval=15s "
+                        "timeout=100s\ngroup forge data"
+                    ),
+                ),
+            ]
+        },
+    ),
+    (
+        "haresources-duplicate-address",
+        "08",
+        {f"{name}/haresources": [("alpha 192.168.77.50", "alpha 192.168.77.11§")] for name in ("alpha", "beta")},
+    ),
+    (
+        "nfs-mount-from-own-vip",
+        "08",
+        {
+            f"{name}/haresources": [("Filesystem::192.168.77.30", "Filesystem::192.168.77.50§")]
+            for name in ("alpha", "beta")
+        },
+    ),
+    ("keepalived-broken-check", "09", {"checks.conf": [("/check_haproxy.sh", "/chk_haproxy.sh§")]}),
+    (
+        "keepalived-broken-check",
+        "09",
+        {
+            "check_haproxy.sh": [("|| exit 1", "")],
+            "check_gateway.sh": [('exec ping -c 1 -W 1 -q "$1" >/dev/null 2>&1', "exit 0§")],
+        },
+    ),
+    ("keepalived-broken-check", "09", {"check_haproxy.sh": [(":8404", ":8405§")]}),
+    ("haproxy-server-without-check", "09", {"haproxy.cfg": [("$", "\nbackend half\n    server a§\n    server b§\n")]}),
+    ("haproxy-duplicate-server", "09", {"haproxy.cfg": [("app2 172.21.6.22", "§app2 172.21.6.21")]}),
+    ("cman-wrong-bmc", "10", {"cluster.conf": [("192.168.12.103", "§192.168.12.102")]}),
+    (
+        "cman-wrong-bmc",
+        "10",
+        {
+            "cluster.conf": [
+                ('"pdu1" port="3" action="off"', '"pdu1" §port="2" action="off"'),
+                ('"pdu1" port="3"', '"pdu1" port="2"'),
+            ]
+        },
+    ),
+    ("cman-fences-at-boot", "10", {"cluster.conf": [('post_join_delay="30"', '§post_join_delay="0"')]}),
+    (
+        "cman-wrong-listen-address",
+        "10",
+        {"cluster.conf": [('listen_address="192.168.10.210"', '§listen_address="192.168.10.211"')]},
+    ),
+    (
+        "port-stays-blocked",
+        "01",
+        {
+            "crm.txt": [
+                (
+                    "group g-web",
+                    TARGET.replace("shut unit open", "unit shut").replace("primitive shut", "§primitive shut"),
+                )
+            ]
+        },
+    ),
+    (
+        "port-stays-blocked",
+        "01",
+        {
+            "crm.txt": [
+                (
+                    "group g-web",
+                    TARGET.replace("3260 protocol=tcp action=un", ("3261 protocol=tcp action=un")).replace(
+                        "primitive shut", "§primitive shut"
+                    ),
+                )
+            ]
+        },
+    ),
+    (
+        "duplicate-lun-or-probe-port",
+        "01",
+        {
+            "crm.txt": [
+                (
+                    "group g-web",
+                    TARGET.replace(
+                        "group g-web",
+                        (
+                            "primitive unit2 iSCSILogicalUnit params target_iqn=iqn.2020-01.net:a lun=1 "
+                            "path=/dev/sdy §\\\n"
+                            "\top start timeout=20s op stop timeout=20s op monitor interval=10s timeout=20s\ngroup "
+                            "g-web unit2"
+                        ),
+                    ).replace("primitive unit ", "¤primitive unit "),
+                )
+            ]
+        },
+    ),
+    ("galera-missing-members", "01", {"crm.txt": [("location l-fence-alpha", GALERA.replace("promoted-max=2", "§"))]}),
+    ("galera-missing-members", "01", {"crm.txt": [("location l-fence-alpha", GALERA.replace('beta"', 'bta"§'))]}),
+    ("sap-ers-misconfigured", "01", {"crm.txt": [("location l-fence-alpha", SAP.replace("-5000", "§5000"))]}),
+    (
+        "sap-ers-misconfigured",
+        "01",
+        {
+            "crm.txt": [
+                ("location l-fence-alpha", SAP.replace("IS_ERS=true", "").replace("primitive ers", "§primitive ers"))
+            ]
+        },
+    ),
+    (
+        "vip-not-colocated-with-service",
+        "01",
+        {
+            "crm.txt": [
+                (
+                    "location l-fence-alpha",
+                    PROXY.replace("colocation beside inf: ip2 cl-proxy\n", "").replace("order", "§order"),
+                )
+            ]
+        },
+    ),
+    (
+        "order-against-colocation",
+        "05",
+        {"setup.sh": [("start scratch-clone then spool-clone", "start spool-clone then scratch-clone§")]},
+    ),
+    (
+        "lvs-invalid-real-server",
+        "09",
+        {
+            f"lb{number}/keepalived.conf": [
+                ("$", LVS.replace("5.11 443 {§", "5.10 443 {").replace("172.21.6.21 443 {", "172.21.5.10 443 {§"))
+            ]
+            for number in (1, 2)
+        },
+    ),
+    (
+        "lvs-invalid-real-server",
+        "09",
+        {
+            f"lb{number}/keepalived.conf": [
+                ("$", LVS.replace("5.11 443 {§", (f"5.10 443 {{\n    lvs_method {forwarding}")))
+            ]
+            for number, forwarding in ((1, "DR¤"), (2, "NAT§"))
+        },
+    ),
+    (
+        "node-has-half-of-votes",
+        "11",
+        {
+            "corosync.conf": [
+                ("nodeid: 1\n", "nodeid: 1\n\t\tquorum_votes: 3§\n"),
+                ("expected_votes: 3", "expected_votes: 5"),
+            ]
+        },
+    ),
+    ("no-failover-target", "01", {"crm.txt": [("\tstonith-enabled", "\tsymmetric-cluster=false §stonith-enabled")]}),
+    ("invalid-address-or-netmask", "01", {"crm.txt": [("cidr_netmask=24", "cidr_netmask=240§")]}),
+    (
+        "missing-timeout",
+        "01",
+        {
+            "crm.txt": [
+                ("rsc_defaults", "op_defaults timeout=30s§\nrsc_defaults"),
+                ("\top start interval=0s timeout=90s \\\n\top stop interval=0s timeout=90s \\\n", ""),
+            ]
+        },
+    ),
+    ("drbd-backing-disk-used-directly", "02", {"crm.txt": [('"/dev/drbd/by-res/pgdata/0"', '"/dev/vg0/pgdata"§')]}),
+    (
+        "agent-application-config-mismatch",
+        "02",
+        {"crm.txt": [("primitive pg ", "¤primitive pg ")], "postgresql.conf": [("5432", "5433§")]},
+    ),
+    *(
+        (
+            "quorum-device-heuristics-ineffective",
+            "07",
+            {"corosync.conf": [("votes: 1\n", f"votes: 1\n{HEURISTICS}".replace(*words))]},
+        )
+        for words in (
+            ("mode: on", "mode: off§"),
+            (HEURISTICS, "heuristics {\nmode: on§\n}\n"),
+            ("/usr/bin/", "§"),
+            ("3.254", "3.20§"),
+            ("5000", "10000§"),
+            ("5000", "500§"),
+            ("mode: on", "mode: always§"),
+        )
+    ),
+    ("quorum-device-invalid-config", "07", {"corosync.conf": [("model: net", "model: disk§")]}),
+    ("quorum-device-invalid-config", "07", {"corosync.conf": [("net {", "net {§"), ("host: 10.50.1.9", "")]}),
+    (
+        "ping-unused",
+        "01",
+        {
+            "crm.txt": [
+                (
+                    "location l-fence-alpha",
+                    PING.replace("primitive gw", "§primitive gw").replace(
+                        "location online g-web rule -inf: not_defined pingd or pingd number:lt 100\n", ""
+                    ),
+                )
+            ]
+        },
+    ),
+    (
+        "acl-role-undefined-or-ignored",
+        "01",
+        {
+            "crm.txt": [
+                ("location l-fence-alpha", 'role look read xpath:"/cib"\nacl_target mon lok§\nlocation l-fence-alpha'),
+                ("\tstonith-en", "\tenable-acl=true stonith-en"),
+            ]
+        },
+    ),
+    ("acl-role-undefined-or-ignored", "11", {"cib.xml": [('<role id="look"/>', '<role id="lok"/>§')]}),
+    (
+        "acl-role-undefined-or-ignored",
+        "11",
+        {"cib.xml": [('name="enable-acl" value="true"', 'name="enable-acl" value="false"§')]},
+    ),
+    (
+        "group-not-ordered-or-colocated",
+        "01",
+        {"crm.txt": [("p-ip-www p-apache\n", "p-ip-www p-apache meta collocated=false§\n")]},
+    ),
+    (
+        "constraint-contradicts-group",
+        "01",
+        {"crm.txt": [("location l-fence-alpha", "order o Mandatory: p-apache p-fs-www§\nlocation l-fence-alpha")]},
+    ),
+    (
+        "constraint-contradicts-group",
+        "01",
+        {"crm.txt": [("location l-fence-alpha", "colocation c -inf: p-apache p-ip-www§\nlocation l-fence-alpha")]},
+    ),
+    (
+        "fence-device-missing-parameter",
+        "01",
+        {
+            "crm.txt": [
+                ("lanplus=1 pcmk_host_list=beta", "§pcmk_host_list=beta"),
+                ("primitive fence-beta", "¤primitive fence-beta"),
+            ]
+        },
+    ),
+    (
+        "fence-device-missing-parameter",
+        "03",
+        {
+            "cib.xml": [
+                (f'<nvpair id="stonith.db{number}-params-ip" name="ip" value="10.31.99.2{number}"/>', "")
+                for number in (1, 2)
+            ]
+            + [('<primitive id="stonith.', '§<primitive id="stonith.')]
+        },
+    ),
+    ("fence-device-bad-parameter", "01", {"crm.txt": [("pcmk_host_list=beta", "privlvl=user pcmk_host_list=beta§")]}),
+    ("fence-device-bad-parameter", "01", {"crm.txt": [("ip=10.20.9.12", "ip=10.20.4.80§")]}),
+    (
+        "fence-device-bad-parameter",
+        "01",
+        {"crm.txt": [("pcmk_host_list=beta", "pcmk_host_check=none pcmk_host_list=beta§")]},
+    ),
+    ("invalid-fstype-or-iscsi-target", "01", {"crm.txt": [("fstype=ext4", "fstype=etx4§")]}),
+    ("invalid-fstype-or-iscsi-target", "01", {"crm.txt": [('"iqn.2019', '"ign.2019§')]}),
+    (
+        "invalid-fstype-or-iscsi-target",
+        "08",
+        {f"{name}/haresources": [("::nfs", "::xfs§")] for name in ("alpha", "beta")},
+    ),
+    ("application-loopback-only", "01", {"sites-available-intraweb.conf": [("$", "Listen 127.0.0.1:80§\n")]}),
+    (
+        "sbd-disks",
+        "06",
+        {
+            "sysconfig-sbd": [
+                (
+                    ";",
+                    ",§",
+                )
+            ]
+        },
+    ),
+    ("nfs-duplicate-export", "04", {"exports": [("$", "/srv/nas/home 10.40.120.0/24(rw)§\n")]}),
+    (
+        "keepalived-broken-check",
+        "09",
+        {"checks.conf": [('"/etc/keepalived/check_haproxy.sh"', ('"killall -0 haproxy || exit 1"§'))]},
+    ),
+    ("corosync-invalid-config", "06", {"corosync.conf": [("nodeid: 2", "nodeid: 168430082§")]}),
+    (
+        "corosync-incomplete",
+        "06",
+        {"corosync.conf": [("\tsecauth: on\n\tcrypto_hash: sha1\n", ""), ("aes256", "aes256§")]},
+    ),
+    (
+        "deadtime",
+        "08",
+        {
+            f"{name}/ha.cf": [("deadtime\t20", "deadtime\t20000§"), ("initdead\t60", "initdead\t60000")]
+            for name in ("alpha", "beta")
+        },
+    ),
+    ("heartbeat-auth", "08", {f"{name}/authkeys": [(" Zs8-ftp-pair-0117", "§")] for name in ("alpha", "beta")}),
+    ("invalid-address-or-netmask", "01", {"crm.txt": [("ip=10.20.4.80", "ip=10.20.4.80/24§")]}),
+    ("option-misspelt", "01", {"crm.txt": [("\tstonith-enabled", "\tmigration-threshold=3§ stonith-enabled")]}),
+    (
+        "node-without-fence-device",
+        "07",
+        {"crm.txt": [('pcmk_host_map="forge-a:forge-a_prod;forge-b:forge-b_prod"', "pcmk_host_check=static-list§")]},
+    ),
+    (
+        "constraint-contradicts-group",
+        "01",
+        {"crm.txt": [("location l-fence-alpha", "order o Mandatory: g-web p-ip-www§\nlocation l-fence-alpha")]},
+    ),
+    ("sbd-not-running", "01", {"crm.txt": [("\tstonith-enabled", "\tstonith-watchdog-timeout=10§ stonith-enabled")]}),
+    (
+        "heartbeat-ipfail-incomplete",
+        "08",
+        {
+            f"{name}/ha.cf": [
+                ("respawn hacluster /usr/libexec/heartbeat/ipfail\n", ""),
+                ("192.168.77.1\n", "192.168.77.1§\n"),
+            ]
+            for name in ("alpha", "beta")
+        },
+    ),
+    (
+        "keepalived-broken-check",
+        "09",
+        {"checks.conf": [('"/etc/keepalived/check_haproxy.sh"', ('"systemctl restart haproxy"§'))]},
+    ),
+    (
+        "cman-unknown-domain",
+        "10",
+        {"cluster.conf": [('node name="gamma.example.com" priority="1"', 'node name="gamma" priority="1"§')]},
+    ),
+    (
+        "fence-device-missing-parameter",
+        "07",
+        {"crm.txt": [("primitive vcenter", "¤primitive vcenter"), ("ip=vcenter.example.net", "§")]},
+    ),
+    (
+        "cman-incomplete-fencing-or-link",
+        "10",
+        {"cluster.conf": [('name="pdu1" port="1" action="off"', 'name="pdu1" action="off"§')]},
+    ),
+    ("cman-incomplete-fencing-or-link", "10", {"cluster.conf": [('"ilo-beta" agent="fence_ilo4"', '"ilo-beta"§')]}),
+    (
+        "drbd-invalid-device-or-address",
+        "02",
+        {"drbd.d/pgdata.res": [("address 172.20.20.2:7788;", ""), ("on db2 {", "on db2 {§")]},
+    ),
+    (
+        "keepalived-ineffective-weight",
+        "09",
+        {"lb2/keepalived.conf": [("    sync_group_tracking_weight\n", ""), ("vrrp_sync_group", "§vrrp_sync_group")]},
+    ),
+    (
+        "hana-stops-with-topology",
+        "06",
+        {"cib.xml": [('id="ord_SAPHana_HQ7_HDB10" kind="Optional"', 'id="ord_SAPHana_HQ7_HDB10" §kind="Mandatory"')]},
+    ),
+    ("colocation-not-mandatory", "06", {"cib.xml": [('score="2000" rsc="rsc_ip', 'score="500" §rsc="rsc_ip')]}),
+    ("fencing-delay-too-long", "01", {"crm.txt": [("pcmk_delay_base=8s", "pcmk_delay_base=8min§")]}),
+    ("invalid-address-or-netmask", "01", {"crm.txt": [("cidr_netmask=24", "cidr_netmask=2§")]}),
+    ("sbd-watchdog-short", "06", {"sbd-dump.txt": [("(watchdog) : 20", "(watchdog) : 2§")]}),
+    (
+        "keepalived-unknown-keyword",
+        "09",
+        {
+            "lb1/keepalived.conf": [
+                ("advert_int 1\n    unicast_src_ip 172.21.5.11", "advrt_int 1§\n    unicast_src_ip 172.21.5.11")
+            ]
+        },
+    ),
+    ("drbd-syntax-error", "02", {"drbd.d/global_common.conf": [("c-max-rate 200M", "c-max-rat 200M§")]}),
+    ("haproxy-unknown-keyword", "09", {"haproxy.cfg": [("balance roundrobin", "balanse roundrobin§")]}),
+    (
+        "cman-unknown-attribute",
+        "10",
+        {
+            "cluster.conf": [
+                (
+                    'nofailback="1">\n\t\t\t\t<failoverdomainnode name="alpha',
+                    ('nofailbak="1">§\n\t\t\t\t<failoverdomainnode name="alpha'),
+                )
+            ]
+        },
+    ),
+    ("option-misspelt", "04", {"nas-cluster.sh": [("nfs_no_notify", "nfs_no_notfy§")]}),
+    (
+        "vip-not-colocated-with-service",
+        "01",
+        {
+            "crm.txt": [
+                (
+                    "location l-fence-alpha",
+                    (
+                        "primitive mta systemd:postfix op start timeout=100s op stop timeout=100s op monitor "
+                        "interval=20s "
+                        "timeout=100s\nprimitive mx IPaddr2 params ip=10.20.4.83 op start timeout=20s op stop "
+                        "timeout=20s op monitor "
+                        "interval=10s timeout=20s\norder mta-first Mandatory: mta mx§\nlocation l-fence-alpha"
+                    ),
+                )
+            ]
+        },
+    ),
+    ("harmful-node-setting", "06", {"sysconfig-sbd": [("SBD_OPTS=", "SBD_WATCHDOG=no§")]}),
+    ("nfs-export-wrong-client-network", "04", {"nas-cluster.sh": [("=10.40.130.0/24", "=10.40.13.0/24§")]}),
+    (
+        "no-monitor",
+        "01",
+        {
+            "crm.txt": [
+                (
+                    "monitor interval=10s timeout=20s\nprimitive p-fs",
+                    ("montior interval=10s timeout=20s§\nprimitive p-fs"),
+                )
+            ]
+        },
+    ),
+    (
+        "no-monitor",
+        "01",
+        {
+            "crm.txt": [
+                (
+                    "monitor interval=10s timeout=20s\nprimitive p-fs",
+                    ("monitor interval=10s timeout=20s role=Stopped§\nprimitive p-fs"),
+                )
+            ]
+        },
+    ),
+    ("corosync-invalid-key-or-value", "06", {"corosync.conf": [("token: 5000", "tokn: 5000§")]}),
+    ("corosync-invalid-key-or-value", "06", {"corosync.conf": [("aes256", "aes265§")]}),
+    (
+        "corosync-link-number-invalid",
+        "06",
+        {
+            "corosync.conf": [
+                ("knet\n", ("knet\n\tinterface {\n\t\tlinknumber: 0\n\t}\n\tinterface {\n\t\tlinknumber: 0§\n\t}\n"))
+            ]
+        },
+    ),
+    (
+        "corosync-incomplete",
+        "03",
+        {
+            "corosync.conf": [
+                ("quorum {\n  provider: corosync_votequorum\n  two_node: 1\n  wait_for_all: 1\n}\n", ""),
+                ("nodelist {", "nodelist {§"),
+            ]
+        },
+    ),
+    ("harmful-node-setting", "01", {"logind.conf": [("$", "# logind.conf\nHandlePowerKey=poweroff§\n")]}),
+    ("harmful-node-setting", "05", {"dlm.conf": [("$", "# dlm.conf\nenable_fencing=0§\n")]}),
+    ("harmful-node-setting", "06", {"sysconfig-sbd": [("=always", "=allways§")]}),
+    ("nfs-server-settings", "04", {"nfs.conf": [("grace-time=20", "grace-time=300§")]}),
+    ("nfs-server-settings", "04", {"nfs.conf": [("threads=16", "host=10.40.120.1§")]}),
+    ("volume-group-at-boot", "01", {"lvm.conf": [("$", 'auto_activation_volume_list = [ "vg_web" ]§\n')]}),
+    ("drbd-bad-option-value", "02", {"drbd.d/global_common.conf": [("on-io-error detach", "on-io-error pass_on§")]}),
+    ("drbd-bad-option-value", "02", {"drbd.d/global_common.conf": [("resource-and-stonith", "resource-and-stonit§")]}),
+    (
+        "invalid-parameter-value",
+        "06",
+        {"cib.xml": [('name="AUTOMATED_REGISTER" value="true"', '§name="AUTOMATED_REGISTER" value="flase"')]},
+    ),
+    (
+        "vip-not-colocated-with-promoted",
+        "06",
+        {
+            "cib.xml": [
+                ("<rsc_colocation", "<!--"),
+                ('with-rsc-role="Master"/>', "-->"),
+                ('<primitive id="rsc_ip', '§<primitive id="rsc_ip'),
+            ]
+        },
+    ),
+    (
+        "sap-or-iscsi-parameter-mismatch",
+        "06",
+        {
+            "cib.xml": [
+                (
+                    'first="cln_SAPHanaTopology_HQ7_HDB10" then="msl_SAPHana_HQ7_HDB10"',
+                    '§first="msl_SAPHana_HQ7_HDB10" then="cln_SAPHanaTopology_HQ7_HDB10"',
+                )
+            ]
+        },
+    ),
+    ("fencing-level-invalid", "04", {"nas-cluster.sh": [("add 1 nas1 ipmi-nas1", "add 1 nas1 ipmi-nas2§")]}),
+    (
+        "constraint-unknown-reference",
+        "04",
+        {
+            "nas-cluster.sh": [
+                ("pcs cluster verify", ("alias_pcs constraint location nas prefers nsa1=50§\npcs cluster verify"))
+            ]
+        },
+    ),
+    (
+        "resource-missing-from-group",
+        "01",
+        {"crm.txt": [("p-ip-www p-apache\n", "p-apache\n"), ("primitive p-ip", "§primitive p-ip")]},
+    ),
+    (
+        "resource-missing-from-group",
+        "01",
+        {"crm.txt": [("p-ip-www p-apache\n", "p-ip-www\n"), ("primitive p-ap", "§primitive p-ap")]},
+    ),
+    (
+        "resource-missing-from-group",
+        "01",
+        {"crm.txt": [("group g-web p-iscsi-www", "group g-web"), ("primitive p-iscsi", "§primitive p-iscsi")]},
+    ),
+    (
+        "resource-missing-from-group",
+        "07",
+        {"crm.txt": [("forge gitea", "forge"), ("primitive gitea", "§primitive gitea")]},
+    ),
+    ("agent-misspelt", "01", {"crm.txt": [("beta stonith:fence_ipmilan", "beta stonith:fence_impilan§")]}),
+    ("agent-misspelt", "05", {"setup.sh": [("systemd:nginx", "systemd:ngnix§")]}),
+    ("agent-misspelt", "08", {f"{name}/haresources": [("vsftpd", "vsfptd§")] for name in ("alpha", "beta")}),
+    ("invalid-score-or-duration", "01", {"crm.txt": [("migration-threshold=3", "migration-threshold=three§")]}),
+    ("invalid-score-or-duration", "01", {"crm.txt": [("stonith-timeout=90s", "stonith-timeout=90sc§")]}),
+    (
+        "volume-group-at-boot",
+        "01",
+        {
+            "crm.txt": [("mode=system_id", "mode=tagging")],
+            "lvm.conf": [("$", '# /etc/lvm/lvm.conf\nactivation {\n  volume_list = [ "root", "vg_web" ]§\n}\n')],
+        },
+    ),
+    (
+        "volume-group-at-boot",
+        "01",
+        {
+            "crm.txt": [("mode=system_id", "mode=tagging")],
+            "lvm.conf": [("$", "# /etc/lvm/lvm.conf\nactivation {§\n}\n")],
+        },
+    ),
+    *(
+        ("lvm-settings", "01", {"lvm.conf": [("$", f"# /etc/lvm/lvm.conf\ndevices {{\n{line}§\n}}\n")]})
+        for line in ('filter = [ "r|.*|" ]', 'extra_system_ids = [ "beta" ]')
+    ),
+    ("hana-without-hook", "06", {"global.ini": [("$", "# global.ini\n[system_replication]§\nmode = primary\n")]}),
+    (
+        "hana-without-hook",
+        "06",
+        {
+            "global.ini": [
+                (
+                    "$",
+                    "# global.ini\n[system_replication]§\nmode = primary\n"
+                    "[ha_dr_provider_suschksrv]\nprovider = susChkSrv\n",
+                )
+            ]
+        },
+    ),
+    (
+        "hana-hook-sudoers",
+        "06",
+        {
+            "sudoers": [
+                ("$", "# sudoers\nqasadm ALL=(ALL) NOPASSWD: /usr/sbin/crm_attribute -n hana_qas_site_srHook_*§\n")
+            ]
+        },
+    ),
+    *(
+        ("listens-on-wrong-address", "08", {"vsftpd.conf": [("pasv_min", f"pasv_address={address}§\npasv_min")]})
+        for address in ("192.168.77.11", "192.168.77.199")
+    ),
+    (
+        "data-not-on-shared-storage",
+        "07",
+        {
+            "crm.txt": [("systemd:gitea", "systemd:mongod")],
+            "mongod.conf": [("$", "# /etc/mongod.conf\nstorage:\n  dbPath: /var/lib/mongo§\n")],
+        },
+    ),
+    (
+        "proxy-wrong-backend-port",
+        "07",
+        {
+            "nginx-forge.conf": [(":3000", ":3001§")],
+            "app.ini": [("$", "# /etc/gitea/app.ini\n[server]\nHTTP_PORT = 3000¤\n")],
+        },
+    ),
+    ("proxy-wrong-backend-port", "07", {"nginx-forge.conf": [(":3000", ":3001§")]}),
+    (
+        "service-starts-before-mount",
+        "07",
+        {
+            "crm.txt": [("data ip-forge gitea", "ip-forge gitea data§")],
+            "gitea.service": [("$", "# /etc/systemd/system/gitea.service\n[Service]\nWorkingDirectory=/srv/forge\n")],
+        },
+    ),
+    (
+        "raid-assembled-at-boot",
+        "01",
+        {
+            "crm.txt": [
+                (
+                    "group g-web p-iscsi-www",
+                    "primitive md mdraid params md_dev=/dev/md9 "
+                    "mdadm_conf=/etc/md.conf op monitor interval=10s timeout=20s\ngroup g-web p-iscsi-www md",
+                )
+            ],
+            "mdadm.conf": [("$", "# /etc/mdadm/mdadm.conf\nARRAY /dev/md9 UUID=1:2:3:4§\n")],
+        },
+    ),
+    (
+        "samba-not-listening-on-vip",
+        "01",
+        {
+            "smb.conf": [
+                ("$", "# /etc/samba/smb.conf\n[global]\nbind interfaces only = yes\ninterfaces = lo 10.20.9.0/24§\n")
+            ]
+        },
+    ),
+    (
+        "resource-missing-from-group",
+        "01",
+        {
+            "crm.txt": [
+                (
+                    "group g-web",
+                    "primitive ip2 IPaddr2 params ip=10.20.4.81 op monitor interval=10s timeout=20s§\ngroup g-web",
+                )
+            ]
+        },
+    ),
+    (
+        "started-outside-cluster",
+        "01",
+        {
+            "httpd": [
+                (
+                    "$",
+                    "# /etc/logrotate.d/apache2\n/var/log/apache2/*.log {\npostrotate\n"
+                    "systemctl restart apache2§\nendscript\n}\n",
+                )
+            ]
+        },
+    ),
+    *(
+        ("address-at-boot", "01", {name: [("$", f"# /etc/{name}\n{line}§\n")]})
+        for name, line in (
+            ("ifcfg-eno1-0", "IPADDR=10.20.4.80"),
+            ("netplan.yaml", "addresses: [10.20.4.11/24, 10.20.4.80/24]"),
+            ("rc.local", "ip addr add 10.20.4.80/24 dev eno1"),
+        )
+    ),
+    ("unstable-device-name", "01", {"crm.txt": [('device="/dev/vg_web/www"', 'device="/dev/sdb1"§')]}),
+    (
+        "container-at-boot",
+        "07",
+        {"crm.txt": [("systemd:gitea", 'docker params image=gitea run_opts="--restart=always -v /srv/forge:/data"§')]},
+    ),
+    (
+        "data-not-on-shared-storage",
+        "07",
+        {"crm.txt": [("systemd:gitea", 'docker params run_opts="-v /srv/tea:/data"§')]},
+    ),
+    (
+        "cloud-vip-not-routed",
+        "07",
+        {
+            "crm.txt": [
+                (
+                    "group forge data",
+                    "primitive lb azure-lb op monitor interval=10s "
+                    "timeout=20s\nprimitive ip2 IPaddr2 params ip=10.50.3.21 op monitor interval=10s timeout=20s§\n"
+                    "primitive web2 "
+                    "systemd:lighttpd op start timeout=100s op stop timeout=100s op monitor interval=15s timeout=100s\n"
+                    "group two ip2 web2\ngroup forge lb data",
+                )
+            ]
+        },
+    ),
+    (
+        "cloud-vip-not-routed",
+        "07",
+        {
+            "crm.txt": [
+                (
+                    "ip-forge IPaddr2 \\\n\tparams ip=10.50.3.20 cidr_netmask=24",
+                    ("ip-forge aws-vpc-move-ip \\\n\tparams ip=10.50.1.20 routing_table=rtb-1§"),
+                )
+            ]
+        },
+    ),
+    (
+        "location-overrides-stickiness",
+        "07",
+        {
+            "crm.txt": [
+                (
+                    'location rack-first forge \\\n\trule $id="rack-first-rule" 50: rack eq r12',
+                    "location home forge inf: forge-a§",
+                )
+            ]
+        },
+    ),
+    ("monitor-url-not-served", "01", {"crm.txt": [("http://127.0.0.1", "http://alpha§")]}),
+    (
+        "firewall-blocks-cluster-traffic",
+        "01",
+        {
+            "rules.v4": [
+                (
+                    "$",
+                    "*filter\n:INPUT DROP [0:0]§\n-A INPUT -i lo -j ACCEPT\n"
+                    "-A INPUT -p tcp --dport 22 -j ACCEPT\nCOMMIT\n",
+                )
+            ]
+        },
+    ),
+    (
+        "firewall-blocks-cluster-traffic",
+        "02",
+        {
+            "nftables.conf": [
+                (
+                    "$",
+                    "table inet f {\nchain in {\ntype filter hook input priority 0; "
+                    "policy drop;§\nct state established accept\nudp dport { 5404-5406 } accept\n}\n}\n",
+                )
+            ]
+        },
+    ),
+    (
+        "duplicate-node-identity",
+        "01",
+        {f"{node}/initiatorname.iscsi": [("$", "InitiatorName=iqn.2020-01.net.x:1§\n")] for node in ("alpha", "beta")},
+    ),
+    ("misspelt-application-path", "08", {"vsftpd.conf": [("/srv/ftp", "§/srv/ftpp")]}),
+    *(
+        ("harmful-option-value", "01", {"crm.txt": [("\tstonith-enabled", f"\t{option} §stonith-enabled")]})
+        for option in ("cluster-recheck-interval=0", "cluster-recheck-interval=0min", "stonith-max-attempts=1")
+    ),
+    ("harmful-option-value", "01", {"crm.txt": [("fstype=ext4", "fstype=ext4 force_unmount=false§")]}),
+    ("monitor-timeout-too-short", "07", {"crm.txt": [("interval=15s timeout=100s", "interval=15s timeout=1s§")]}),
+    (
+        "route-gateway-is-cluster-address",
+        "01",
+        {
+            "crm.txt": [
+                (
+                    "group g-web p-iscsi-www",
+                    "primitive way Route params "
+                    "destination=10.9.0.0/16 gateway=10.20.4.80 op monitor interval=10s timeout=20s§\n"
+                    "group g-web p-iscsi-www way",
+                )
+            ]
+        },
+    ),
+    (
+        "fstype-differs-from-mkfs",
+        "01",
+        {
+            "crm.txt": [('device="/dev/vg_web/www"', '¤device="/dev/vg_web/www"')],
+            "make.sh": [("$", "lvcreate -n www vg_web\nmkfs.xfs -f /dev/vg_web/www§\n")],
+        },
+    ),
+    (
+        "fstype-differs-from-mkfs",
+        "01",
+        {
+            "crm.txt": [('device="/dev/vg_web/www"', '¤device="/dev/vg_web/www"')],
+            "make.sh": [("$", "mkfs -t xfs /dev/mapper/vg_web-www§\n")],
+        },
+    ),
+    (
+        "listens-on-vip-of-other-service",
+        "07",
+        {
+            "crm.txt": [
+                (
+                    "group forge",
+                    "primitive ip-mail IPaddr2 params ip=10.50.3.99 cidr_netmask=24 op monitor "
+                    "interval=10s timeout=20s\nprimitive mail systemd:postfix op monitor interval=10s timeout=100s "
+                    "op start interval=0 timeout=100s op stop interval=0 timeout=100s\n"
+                    "group post ip-mail mail\ngroup forge",
+                )
+            ],
+            "nginx-forge.conf": [("listen 80;", "access_log /srv/forge/access.log;\n\tlisten 10.50.3.99:80;§")],
+        },
+    ),
+    ("mounted-read-only", "10", {"cluster.conf": [('"1" options="noatime"', '"1" options="ro"§')]}),
+    (
+        "data-not-on-shared-storage",
+        "02",
+        {"postgresql.conf": [("$", "archive_command = 'gzip < %p > /var/lib/wal/%f.gz'§\n")]},
+    ),
+    ("mounted-read-only", "02", {"crm.txt": [("noatime", "ro,noatime§")]}),
+    (
+        "drbd-timeout-or-resync-rate",
+        "02",
+        {"drbd.d/global_common.conf": [("ping-timeout 10;", "ping-timeout 10;\ntimeout 100§;")]},
+    ),
+    ("drbd-timeout-or-resync-rate", "02", {"drbd.d/global_common.conf": [("c-max-rate 200M", "c-max-rate 200§")]}),
+    (
+        "data-not-on-shared-storage",
+        "02",
+        {"postgresql.conf": [("$", "archive_command = 'test ! -f /var/lib/wal/%f && cp %p /var/lib/wal/%f'§\n")]},
+    ),
+    (
+        "port-conflict",
+        "07",
+        {
+            "crm.txt": [
+                (
+                    "group forge data",
+                    "primitive web systemd:apache2 op start timeout=100s "
+                    "op stop timeout=100s op monitor interval=15s timeout=100s\ngroup forge data web",
+                )
+            ],
+            "nginx-forge.conf": [("listen 80;", "listen 80;¤")],
+            "ports.conf": [("$", "# /etc/apache2/ports.conf\nListen 80§\n")],
+        },
+    ),
+    ("proxy-backend-fixed-address", "07", {"nginx-forge.conf": [("127.0.0.1", "10.50.1.11§")]}),
+    (
+        "galera-two-node-no-arbitrator",
+        "01",
+        {"crm.txt": [("location l-fence-alpha", GALERA.replace("two_node_mode=true", "§"))]},
+    ),
+    (
+        "data-not-on-shared-storage",
+        "01",
+        {
+            "crm.txt": [
+                (
+                    "group g-web",
+                    "primitive smb systemd:smbd op start timeout=100s op stop "
+                    "timeout=100s op monitor interval=15s timeout=100s\ngroup g-web",
+                ),
+                ("p-ip-www p-apache\n", "p-ip-www p-apache smb\n"),
+            ],
+            "smb.conf": [("$", "# /etc/samba/smb.conf\n[global]\nprivate dir = /var/lib/samba/private§\n")],
+        },
+    ),
+    ("harmful-node-setting", "02", {"postgresql.conf": [("$", "recovery_target_timeline = 'current'§\n")]}),
+    (
+        "port-conflict",
+        "07",
+        {
+            "crm.txt": [("systemd:gitea", "systemd:tomcat9")],
+            "nginx-forge.conf": [("listen 80;", "listen 8005;¤"), (":3000", ":8080")],
+            "server.xml": [("$", '<Server port="8005" shutdown="SHUTDOWN">§\n<Connector port="8080"/>\n</Server>\n')],
+        },
+    ),
+    ("unusable-listen-settings", "08", {"vsftpd.conf": [("=30100", "=3010§"), ("pasv_min", "¤pasv_min")]}),
+    ("unusable-listen-settings", "08", {"vsftpd.conf": [("listen=YES", "listen=NO§")]}),
+    (
+        "harmful-option-value",
+        "01",
+        {"crm.txt": [("pcmk_host_list=beta", "pcmk_reboot_action=status pcmk_host_list=beta§")]},
+    ),
+    (
+        "colocation-without-order",
+        "02",
+        {"crm.txt": [("drbd_pg Mandatory:", "drbd_pg §Serialize:"), ("colocation col", "¤colocation col")]},
+    ),
+    (
+        "token-long",
+        "06",
+        {"corosync.conf": [("token: 5000", "token: 500000§"), ("consensus: 6000", "consensus: 600000")]},
+    ),
+    ("sbd-disks", "06", {"sysconfig-sbd": [("sbd0c", "sbd0b§")]}),
+    *(
+        ("invalid-address-or-netmask", "01", {"crm.txt": [("params ip=10.20.4.80", f"params ip=10.20.4.{last}§")]})
+        for last in (0, 255)
+    ),
+    ("drbd-bad-option-value", "02", {"drbd.d/pgdata.res": [("cram-hmac-alg", "ko-count 0;§ cram-hmac-alg")]}),
+    ("drbd-hosts", "02", {"drbd.d/pgdata.res": [("172.20.20.2:7788;", "127.0.0.1:7788;§")]}),
+    (
+        "cman-harmful-value",
+        "10",
+        {"cluster.conf": [('"192.168.10.210/24" monitor_link="1"', '§"192.168.10.210/24" monitor_link="0"')]},
+    ),
+    *(
+        ("harmful-node-setting", "03", {"60-ha.cnf": [("$", f"{line}§\n")]})
+        for line in ("innodb_force_recovery = 4", "read_only = ON")
+    ),
+    (
+        "harmful-node-setting",
+        "05",
+        {"setup.sh": [("# job", "mkfs.gfs2 -p lock_nolock -j 3 -t render:scratch /dev/x§\n# job")]},
+    ),
+    (
+        "nfs-server-settings",
+        "04",
+        {
+            "nfs.conf": [("vers3=n", "vers3=n§")],
+            "fstab": [("$", "# /etc/fstab of the clients\n10.40.120.40:/srv/nas/home /home nfs vers=3,hard 0 0\n")],
+        },
+    ),
+]

@@ -1,0 +1,8 @@
+"""A short run of the fuzzer for ``adopt``."""
+
+from tests.config.fuzz import examples, failures
+
+
+def test_corrupted_configuration_gives_a_project_or_an_error_message():
+    for index, files in enumerate(examples()):
+        assert list(failures(files, 2, index)) == []

@@ -1,0 +1,61 @@
+"""The release check records every failure, and continues where it stopped."""
+
+from __future__ import annotations
+
+import json
+import sys
+
+import pytest
+
+from tools import release_check
+from tools.release_check import Check, Result, all_checks, outcomes_in, page
+
+JUNIT = """<testsuite><testcase name="a"/><testcase name="b"><skipped/></testcase>
+<testcase name="c"><failure message="FAIL: too late&#10;more"/></testcase><testcase name="c"/></testsuite>"""
+
+
+@pytest.fixture(autouse=True)
+def folders(tmp_path, monkeypatch):
+    for name, path in {"OUTPUT": tmp_path, "PAGES": tmp_path, "RESULTS": tmp_path / "results.jsonl"}.items():
+        monkeypatch.setattr(release_check, name, path)
+
+
+def test_the_campaigns_have_500_episodes_and_distinct_seeds():
+    plans = [check.plan for check in all_checks() if check.plan]
+    assert sum(plan["episodes"] for plan in plans) == 500 and len({plan["seed"] for plan in plans}) == len(plans)
+
+
+def test_each_scenario_has_its_outcome_and_a_crash_is_a_failure():
+    check = Check("features", "f", "")
+    check.folder.mkdir(parents=True)
+    (check.folder / "junit.xml").write_text(JUNIT)
+    assert outcomes_in(check, 1) == {"f::a": "PASS", "f::b": "skipped", "f::c": "FAIL: too late"}
+    (check.folder / "junit.xml").write_text('<testsuite><testcase name="a"/></testsuite>')
+    assert outcomes_in(check, 3) == {"f::a": "PASS", "f": "exit status 3"}
+
+
+def test_a_missing_episode_is_broken():
+    check = Check("episodes", "web", "", {"episodes": 2})
+    (check.folder / "runs/episodes/00000").mkdir(parents=True)
+    (check.folder / "runs/episodes/00000/outcome.json").write_text(json.dumps({"verdict": "PASS"}))
+    assert outcomes_in(check, 3) == {"web 0": "PASS", "web 1": "BROKEN: it has not run"}
+
+
+def test_a_first_failure_stays_on_the_page_after_it_was_fixed():
+    results = [Result("hosts", "x", commit, "", 1, {"x": text}) for commit, text in (("c1", "bad"), ("c2", "PASS"))]
+    text = page([Check("hosts", "x", "")], results, {})
+    assert "| 1 of 1 | 1 other | 1 PASS | c1, c2 |" in text and "| `x` | bad | **unexplained** | PASS |" in text
+
+
+def test_only_checks_without_a_result_run_and_an_interrupted_one_has_none(monkeypatch, tmp_path):
+    checks = [Check("hosts", "good", "true"), Check("hosts", "stopped", "sh -c 'exit 130'"), Check("features", "f", "")]
+    monkeypatch.setattr(release_check, "all_checks", lambda: checks)
+    monkeypatch.setattr(release_check, "_git", lambda *arguments: "" if "status" in arguments else "abc")
+    monkeypatch.setattr(sys, "argv", ["release-check", "hosts"])
+    assert release_check.main() == 130
+    checks[1] = Check("hosts", "stopped", "false")
+    assert release_check.main() == 1
+    assert [(result.commit, result.outcomes) for result in release_check.load_results()] == [
+        ("abc", {"good": "PASS"}),
+        ("abc", {"stopped": "exit status 1"}),
+    ]

@@ -1,0 +1,271 @@
+"""Run the checks of a release that have no result yet, and write the tables in the documentation.
+
+Each result is appended to release/results.jsonl with its commit. Commit that file: the check continues from it, also on
+another machine. After a fix, repeat what it affects with --again. Earlier results stay in the file.
+Explain everything that did not pass in release/explanations.yaml.
+
+exit status: 0 all checks have run, and passed or are explained; 1 otherwise; 2 the code has uncommitted changes.
+"""
+
+from __future__ import annotations
+
+import argparse
+import json
+import shlex
+import shutil
+import subprocess
+import sys
+from collections import Counter
+from collections.abc import Iterable, Iterator
+from concurrent.futures import ThreadPoolExecutor, as_completed
+from dataclasses import asdict, dataclass, field
+from datetime import UTC, datetime
+from pathlib import Path
+from xml.etree import ElementTree
+
+import yaml
+
+from benchmarks import parity
+from tools.reference import seeded_defects
+
+ROOT = Path(__file__).resolve().parents[1]
+RESULTS, EXPLANATIONS = ROOT / "release/results.jsonl", ROOT / "release/explanations.yaml"
+PAGES, OUTPUT = ROOT / "docs/reference", ROOT / "reports/release"
+#: Fixed before the first run, and used nowhere else. The nth topology's campaign has the seed ``SEED + n``.
+SEED = 1_000_068
+EPISODES = 500
+PARTS = {
+    "features": "All of `features/` in virtual time",
+    "drivers": "iSCSI, DRBD and NFS under packet drop, power-off and CPU overload, on `libvirt` and `uml`",
+    "episodes": f"{EPISODES} episodes of the nightly plan",
+    "hosts": "Other hosts and users",
+}
+PASS, SKIPPED = "PASS", "skipped"
+_CODE = "harness", "steps", "features", "topologies", "nightly", "script", "pyproject.toml", "release/*.py"
+_AS_USER = "unshare --user --map-user=1000 --map-group=1000 "
+_WHEEL = "script/installed --driver=uml"
+_HOST_CHECKS = {
+    "the wheel on Debian 12, as root": _WHEEL,
+    "the wheel on Debian 12, as an ordinary user": _AS_USER + _WHEEL,
+    "the wheel on Debian 13, as root": f"script/bare trixie sh -c 'script/bootstrap && {_WHEEL}'",
+    "the wheel on Debian 13, as an ordinary user": f"script/bare trixie sh -c 'script/bootstrap && {_AS_USER}{_WHEEL}'",
+    "the contract of the live faults": ".venv/bin/python -m benchmarks.attach.contract",
+    "KVM on Debian 13": "script/check-kvm-host",
+}
+
+
+@dataclass(frozen=True)
+class Check:
+    """One command, which runs again as a whole if it is interrupted. A campaign also has a ``plan``."""
+
+    part: str
+    name: str
+    command: str
+    plan: dict[str, object] | None = None
+
+    @property
+    def folder(self) -> Path:
+        """The folder of its output and its runs."""
+        return OUTPUT / self.part / "".join(char if char.isalnum() else "-" for char in self.name)
+
+
+@dataclass(frozen=True)
+class Result:
+    """What a check gave. ``outcomes`` has PASS, "skipped" or the failure for each of its scenarios or episodes."""
+
+    part: str
+    name: str
+    commit: str
+    begun: str
+    seconds: int
+    outcomes: dict[str, str]
+    defects: list[dict] = field(default_factory=list)  # the rows of ``seeded_defects.matrix``
+
+    @property
+    def failures(self) -> dict[str, str]:
+        """The outcomes that need an explanation."""
+        return {name: text for name, text in self.outcomes.items() if text not in (PASS, SKIPPED)}
+
+
+def all_checks() -> Iterator[Check]:
+    """Yield everything that a release needs."""
+    options = f"-q --fenceline-seed={SEED} --runs-dir={{folder}}/runs --junitxml={{folder}}/junit.xml"
+    for path in sorted(ROOT.glob("features/**/*.feature")):
+        name = str(path.relative_to(ROOT))
+        yield Check("features", name, f".venv/bin/pytest {name} --driver=virtual {options}")
+    for driver in ("uml", "libvirt"):
+        for fault in ("packet_drop", "power_off", "cpu_overload"):
+            test = f"release/test_storage_faults.py::test_{fault}"
+            yield Check("drivers", f"{fault} on {driver}", f"script/features {test} --driver={driver} {options}")
+    nightly = yaml.safe_load((ROOT / "nightly/plan.yaml").read_text())
+    topologies = nightly["topologies"]
+    for number, topology in enumerate(topologies):
+        episodes = len(range(number, EPISODES, len(topologies)))
+        plan = nightly | {"topologies": [topology], "episodes": episodes, "clusters": 1, "min_decided": 1}
+        command = (
+            ".venv/bin/fenceline chaos nightly {folder}/plan.yaml --baseline nightly/baseline.yaml -o {folder}/runs"
+        )
+        yield Check("episodes", topology, command, plan | {"seed": SEED + number})
+    yield from (Check("hosts", name, command) for name, command in _HOST_CHECKS.items())
+
+
+def outcomes_in(check: Check, status: int) -> dict[str, str]:
+    """Return the outcomes of ``check``, whose command has ended with ``status``. Whatever is missing is a failure."""
+    outcomes, expected_statuses = {}, {0}
+    if check.plan:
+        for number in range(int(str(check.plan["episodes"]))):
+            path = check.folder / f"runs/episodes/{number:05d}/outcome.json"
+            raw = json.loads(path.read_text()) if path.exists() else {"verdict": "BROKEN", "reason": "it has not run"}
+            outcomes[f"{check.name} {number}"] = PASS if raw["verdict"] == PASS else "{verdict}: {reason}".format(**raw)
+    elif (report := check.folder / "junit.xml").exists():
+        for case in ElementTree.parse(report).iter("testcase"):
+            problems = [each.get("message") or each.tag for each in case if each.tag in ("failure", "error")]
+            outcome = problems[0].partition("\n")[0] if problems else PASS if case.find("skipped") is None else SKIPPED
+            name = f"{check.name}::{case.get('name')}"
+            outcomes[name] = outcome if outcomes.get(name, PASS) == PASS else outcomes[name]
+    if set(outcomes.values()) - {PASS, SKIPPED}:
+        expected_statuses |= {1, 3}
+    if status not in expected_statuses or not outcomes:
+        outcomes[check.name] = f"exit status {status}" if status else PASS
+    return {name: text.replace(str(ROOT), ".")[:300] for name, text in outcomes.items()}
+
+
+def run(check: Check, commit: str) -> Result | None:
+    """Run ``check``, and return its result, or None if it was interrupted."""
+    shutil.rmtree(check.folder, ignore_errors=True)
+    check.folder.mkdir(parents=True)
+    if check.plan:
+        (check.folder / "plan.yaml").write_text(yaml.safe_dump(check.plan))
+    begun, command = datetime.now(UTC), [word.format(folder=check.folder) for word in shlex.split(check.command)]
+    with (check.folder / "output.txt").open("w") as output:
+        status = subprocess.run(command, cwd=ROOT, stdin=subprocess.DEVNULL, stdout=output, stderr=output).returncode
+    is_pytest = "--junitxml" in check.command
+    if status < 0 or status in (130, 143) or (is_pytest and status == 2 and "collect" not in _last_line(check)):
+        return None
+    rows = seeded_defects.matrix(sorted(check.folder.glob("runs/2*"))) if check.part == "features" else []
+    seconds, when = round((datetime.now(UTC) - begun).total_seconds()), begun.isoformat(timespec="minutes")
+    return Result(check.part, check.name, commit, when, seconds, outcomes_in(check, status), list(map(asdict, rows)))
+
+
+def _last_line(check: Check) -> str:
+    return "".join((check.folder / "output.txt").read_text().splitlines()[-2:])
+
+
+def load_results() -> list[Result]:
+    """Return all recorded results, oldest first."""
+    return [Result(**json.loads(line)) for line in RESULTS.read_text().splitlines()] if RESULTS.exists() else []
+
+
+def _latest(results: Iterable[Result]) -> dict[tuple[str, str], Result]:
+    return {(result.part, result.name): result for result in results}
+
+
+def _counts(results: Iterable[Result]) -> str:
+    kinds = (text if text in (PASS, SKIPPED) else "other" for result in results for text in result.outcomes.values())
+    return ", ".join(f"{count} {kind}" for kind, count in sorted(Counter(kinds).items())) or "not run"
+
+
+def page(checks: list[Check], results: list[Result], explanations: dict[str, str]) -> str:
+    """Return the page with the first and the latest result of each check."""
+    first, latest = _latest(reversed(results)), _latest(results)
+    lines = [
+        "# Release check\n\n<!-- Generated by `script/release-check`. Do not edit. -->\n",
+        "A part is repeated only after a fix. The first results are kept, because they show what the check found.\n",
+        "| Part | Commands run | First results | Latest results | Commits |\n|---|---|---|---|---|",
+    ]
+    for part, title in PARTS.items():
+        keys = [(check.part, check.name) for check in checks if check.part == part]
+        done = [key for key in keys if key in latest]
+        commits = ", ".join(dict.fromkeys(result.commit for result in results if result.part == part))
+        counts = " | ".join(_counts(table[key] for key in done) for table in (first, latest))
+        lines.append(f"| {title} | {len(done)} of {len(keys)} | {counts} | {commits} |")
+    lines.append("\n## Platforms\n\n| Check | Result | Commit |\n|---|---|---|")
+    for check in (check for check in checks if check.part in ("drivers", "hosts")):
+        result = latest.get((check.part, check.name))
+        lines.append(f"| {check.name} | {_counts(filter(None, [result]))} | {result.commit if result else ''} |")
+    lines.append("\n## What did not pass\n\n| Name | Result | Explanation | Latest result |\n|---|---|---|---|")
+    failures = {name: (text, latest[each.part, each.name]) for each in results for name, text in each.failures.items()}
+    for name, (text, last) in failures.items():
+        now = "the same" if name in last.failures else last.outcomes.get(name, "removed")
+        cells = f"`{name}`", text, explanations.get(name, "**unexplained**"), now
+        lines.append(f"| {' | '.join(cell.replace('|', '/') for cell in cells)} |")
+    return "\n".join(lines) + "\n"
+
+
+def write_pages(checks: list[Check]) -> bool:
+    """Write the tables, and return whether all checks have run, and passed or are explained."""
+    results, explanations = load_results(), yaml.safe_load(EXPLANATIONS.read_text())
+    latest = _latest(results)
+    (PAGES / "release-check.md").write_text(page(checks, results, explanations))
+    features = [latest.get((check.part, check.name)) for check in checks if check.part == "features"]
+    if all(features):  # a part of the table would look as if the other defects did not exist
+        rows = [seeded_defects.Row(**row) for result in filter(None, features) for row in result.defects]
+        (PAGES / "seeded-defects.md").write_text(seeded_defects.page(sorted(rows, key=lambda row: row.scenario)))
+    missing = sum((check.part, check.name) not in latest for check in checks)
+    unexplained = {name for result in results for name in result.failures} - explanations.keys()
+    print(f"{missing} of {len(checks)} commands have not run; {len(unexplained)} results are unexplained")
+    return not missing and not unexplained
+
+
+def _record(check: Check, result: Result) -> None:
+    with RESULTS.open("a") as file:
+        file.write(json.dumps(asdict(result)) + "\n")
+    if check.part == "features":
+        rows = parity.read_rows()
+        parity.record(rows, check.folder / "runs")
+        parity.write_rows(rows)
+        parity.PAGE.write_text(parity.page(rows))
+    print(f"{check.name}: {_counts([result])} in {result.seconds} s", flush=True)
+    for name, text in result.failures.items():
+        print(f"  {name}: {text}", flush=True)
+
+
+def _run_all(checks: list[Check], jobs: int, commit: str) -> None:
+    with ThreadPoolExecutor(jobs) as pool:
+        futures = {pool.submit(run, check, commit): check for check in checks}
+        try:
+            for future in as_completed(futures):
+                if (result := future.result()) is None:
+                    raise KeyboardInterrupt
+                _record(futures[future], result)
+        finally:
+            pool.shutdown(cancel_futures=True)
+
+
+def _git(*arguments: str) -> str:
+    return subprocess.run(["git", *arguments], cwd=ROOT, capture_output=True, text=True, check=True).stdout.strip()
+
+
+def main() -> int:
+    """Run the selected checks."""
+    parser = argparse.ArgumentParser(
+        "script/release-check", description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter
+    )
+    parser.add_argument("text", nargs="*", help=f"only the checks whose part or name contains one: {', '.join(PARTS)}")
+    parser.add_argument("--again", action="store_true", help="also run the selected checks that have a result")
+    parser.add_argument("--status", action="store_true", help="run nothing, and only write the tables")
+    parser.add_argument("-j", "--jobs", type=int, default=2, help="simulations at a time (default: 2)")
+    options = parser.parse_args()
+    checks, done = list(all_checks()), {} if options.again else _latest(load_results())
+    selected = [
+        check
+        for check in checks
+        if (check.part, check.name) not in done and not options.status
+        if not options.text or any(text == check.part or text in check.name for text in options.text)
+    ]
+    if selected and (changes := _git("status", "--porcelain", "--", *_CODE)):
+        parser.error(f"a result must belong to a commit; commit these first:\n{changes}")
+    print(f"{len(selected)} commands to run; their output is in {OUTPUT}", flush=True)
+    try:
+        for part in PARTS:  # machines in real time need the host to themselves
+            jobs = options.jobs if part in ("features", "episodes") else 1
+            _run_all([check for check in selected if check.part == part], jobs, _git("rev-parse", "--short=8", "HEAD"))
+    except KeyboardInterrupt:
+        print("interrupted; the same command continues")
+        write_pages(checks)
+        return 130
+    return int(not write_pages(checks))
+
+
+if __name__ == "__main__":
+    sys.exit(main())
