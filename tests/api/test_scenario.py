@@ -106,7 +106,7 @@ def test_pytest_fails_all_but_the_pass_and_the_skip(cases):
 
 def test_allure_shows_the_calls_as_steps(cases):
     results = {
-        each["name"]: each
+        re.search(r"test_\w+", each["name"])[0]: each
         for each in map(json.loads, map(type(cases.folder).read_text, cases.folder.glob("allure/*-result.json")))
     }
     assert results["test_trips_fenceline"]["status"] == "broken"

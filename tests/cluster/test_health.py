@@ -259,4 +259,4 @@ def test_a_failed_first_simulation_leaves_a_doubt_until_every_service_can_move(c
     ):
         cluster.stack.failover_obstacles = Mock(side_effect=[answer])
         assert cluster.problems() == problems
-        assert cluster.log.events()[-1].data.get("failover_doubt") == doubt
+        assert cluster.log.events()[-1].failover_doubt == (doubt or "")

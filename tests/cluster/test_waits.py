@@ -18,10 +18,10 @@ def test_every_service_is_probed_before_the_scenario_starts():
     """In virtual time, the first fault on a reused cluster could otherwise precede the first probe."""
     log = EventLog()
     cluster = SimpleNamespace(log=log, client=SimpleNamespace(services=["web", "db"]))
-    log.record("client", None, "reply", {"service": "web", "ok": True})
+    log.record("client", None, "reply", {"service": "web", "ok": True, "sent_ns": 0})
     with pytest.raises(Timeout, match="a client to probe db"):
         Waits(cluster).first_probes(0.01)
-    log.record("client", None, "reply", {"service": "db", "ok": False})
+    log.record("client", None, "reply", {"service": "db", "ok": False, "sent_ns": 0})
     Waits(cluster).first_probes(0.01)
 
 

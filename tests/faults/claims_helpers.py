@@ -138,6 +138,16 @@ REAL = sorted(name for name, cls in FAULTS.items() if cls.__module__.startswith(
 
 
 FITS_ALL = (
+    "web-iscsi",
+    "web-iscsi-sbd",
+    "ledger-drbd",
+    "web-nfs-heartbeat",
+    "lvs-keepalived",
+    "web-iscsi-3",
+    "gfs2-iscsi",
+    "web-remote",
+    "ha-nfs",
+)
 
 
 def derive_example(name: str) -> tuple[str, dict, None] | None:

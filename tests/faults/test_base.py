@@ -71,9 +71,9 @@ def test_fault_lifecycle(cluster):
     assert active.evidence == {"since": active.begun_ns}
     cluster.faults.heal(active)
     assert kinds(cluster) == ["begin", "injected", "confirmed", "healed"]
-    assert [data["id"] for _, data in fault_events(cluster)] == [active.id] * 4
+    assert [data["id"] for _, data in fault_events(cluster)] == [str(active.id)] * 4
     assert fault_events(cluster)[0][1] == {
-        "id": active.id,
+        "id": str(active.id),
         "fault": "trouble",
         "targets": ["rs-01"],
         "params": {"bad": ""},
@@ -116,7 +116,7 @@ def test_failed_heal_is_logged_and_stays_in_the_journal(cluster, bad):
     with pytest.raises(ClusterError, match=f"{bad} went wrong"):
         cluster.faults.heal(active)
     assert kinds(cluster) == ["begin", "injected", "confirmed", "unhealed"]
-    assert fault_events(cluster)[-1][1] == {"id": active.id, "reason": f"{bad} went wrong"}
+    assert fault_events(cluster)[-1][1] == {"id": str(active.id), "reason": f"{bad} went wrong"}
     assert cluster.faults.active == [active] and not active.healed
     assert [entry.id for entry in open_entries(cluster.journal.path)] == [active.entry]
 
@@ -162,10 +162,10 @@ def test_heal_all_goes_newest_first_and_continues_after_a_failure(cluster):
     assert cluster.faults.heal_all() == ["trouble: heal went wrong"]
     ends = [(kind, data["id"]) for kind, data in fault_events(cluster) if "healed" in kind]
     assert ends == [
-        ("fault.healed", last.id),
-        ("fault.unhealed", bad.id),
-        ("fault.healed", first.id),
-        ("fault.unhealed", bad.id),
+        ("fault.healed", str(last.id)),
+        ("fault.unhealed", str(bad.id)),
+        ("fault.healed", str(first.id)),
+        ("fault.unhealed", str(bad.id)),
     ]
     assert cluster.faults.active == [bad]
     assert cluster.faults.heal_all() == ["trouble: heal went wrong"]

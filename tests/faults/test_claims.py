@@ -19,17 +19,6 @@ from tests.clocks import FakeClock
 from tests.fakes import make_cluster
 from tests.faults.claims_helpers import EXAMPLES, REAL
 
-    "web-iscsi",
-    "web-iscsi-sbd",
-    "ledger-drbd",
-    "web-nfs-heartbeat",
-    "lvs-keepalived",
-    "web-iscsi-3",
-    "gfs2-iscsi",
-    "web-remote",
-    "ha-nfs",
-)
-
 
 def test_every_fault_has_an_example():
     assert sorted(EXAMPLES) == REAL

@@ -364,9 +364,9 @@ def test_events_that_may_change_what_is_pending():
 def test_two_cuts_that_split_the_cluster_only_together_are_waited_for():
     raw = topology().model_dump(mode="json", exclude_unset=True)
     raw["networks"]["ring1"] = {"role": "heartbeat", "subnet": "10.71.2.0/24"}
-    log = add_fault(base(parse_topology(raw, "a test")).good(0, 12, A), 2, "first-cut", unheard=APART)
+    log = add_fault(base(parse_topology(raw, "a test")).good(0, 12, A), 2, "first-cut", dead_links=APART)
     assert pending_at(log, 3) == []
-    add_fault(log, 11, "second-cut", id=2, unheard=[("ring1", A, B)])
+    add_fault(log, 11, "second-cut", id=2, dead_links=[("ring1", A, B)])
     assert [description for description, _ in pending_at(log, 12)] == ["second-cut, which may not have shown yet"]
 
 

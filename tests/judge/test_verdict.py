@@ -341,11 +341,11 @@ def test_a_complete_last_line_without_a_newline_is_read(saved):
     assert len(load_run(saved(log, extra))[0]) == len(log.events) + 1
 
 
-def test_a_saved_run_without_fault_impacts_is_refused(saved):
+@pytest.mark.parametrize("data", [{}, {"version": 2}])
+def test_a_log_of_another_version_is_refused(saved, data):
     log = green()
-    for event in log.events:
-        event.data.pop("impact", None)
-    with pytest.raises(ValueError, match="does not record the impact of its faults"):
+    log.events = [replace(event, data=data) if event.kind == "scenario.begin" else event for event in log.events]
+    with pytest.raises(ValueError, match="the log has version [02], and this Fenceline reads version 1"):
         load_run(saved(log))
 
 

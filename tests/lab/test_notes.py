@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
 from types import SimpleNamespace
 
 import pytest
@@ -22,8 +23,8 @@ class _TimedLog:
     def __init__(self, events: list[Event]) -> None:
         self.events, self.t = events, 0.0
 
-    def record(self, source, node, kind, data):
-        self.events.append(Event(logs.ns(self.t), source, node, kind, data))
+    def add(self, event):
+        self.events.append(replace(event, t_ns=logs.ns(self.t)))
 
 
 def with_note(log: logs.Log, begin: float, end: float | None) -> list[Event]:

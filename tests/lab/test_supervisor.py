@@ -148,7 +148,7 @@ def test_a_long_step_does_not_keep_a_cluster_from_being_taken_down():
     supervisor._shutdown_requested, supervisor.spec = threading.Event(), ClusterSpec("web", {}, "", "virtual")
     supervisor.info = control.ClusterInfo("web", 1, "web-iscsi", "", "", has_own_time=True)
     supervisor._cluster = SimpleNamespace(clock=FakeClock())
-    assert supervisor._step(25.5, supervisor._shutdown_requested.is_set) == 25.5
+    assert supervisor._advance(25.5, supervisor._shutdown_requested.is_set) == 25.5
     wait = supervisor._cluster.clock.sleep
 
     def sleep(seconds: float) -> None:
@@ -157,7 +157,7 @@ def test_a_long_step_does_not_keep_a_cluster_from_being_taken_down():
 
     supervisor._cluster.clock.sleep = sleep
     with pytest.raises(ClusterError, match="web is being taken down"):
-        supervisor._step(86400, supervisor._shutdown_requested.is_set)
+        supervisor._advance(86400, supervisor._shutdown_requested.is_set)
     assert supervisor._cluster.clock.now() < 60
 
 

@@ -17,7 +17,12 @@ def test_every_node_must_acknowledge_a_new_write(simulation, is_second_writable)
     client = AppendClient(SimpleNamespace(tcp_socket=None), farm(), log, simulation.loop)
 
     def append(node, ok):
-        log.record("client", None, "append", {"service": "web", "recipient": node, "ok": ok, "error": "status 500"})
+        log.record(
+            "client",
+            None,
+            "append",
+            {"service": "web", "recipient": node, "ok": ok, "sent_ns": 0, "error": "status 500"},
+        )
 
     append(B, True)
     simulation.clock.sleep(1)
@@ -34,6 +39,6 @@ def test_every_node_must_acknowledge_a_new_write(simulation, is_second_writable)
 def test_records_from_before_the_log_are_read_at_the_start(simulation, monkeypatch, first_id, inherited):
     log = simulation.log
     monkeypatch.setattr("fenceline.observe.http_writer.HttpWriter.read", lambda *_: (A, [[8, A, 1]]))
-    log.record("client", A, "append", {"service": "web", "id": first_id})
+    log.record("client", A, "append", {"service": "web", "id": first_id, "ok": True, "sent_ns": 0})
     AppendClient(SimpleNamespace(tcp_socket=None), farm(), log, simulation.loop).read_inherited()
     assert [event.data["records"] for event in log.events() if event.kind == "ledger.inherited"] == inherited

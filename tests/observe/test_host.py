@@ -64,15 +64,11 @@ def test_tasks_that_share_a_cpu_wait_for_it(monkeypatch):
     try:
         observer.start()
         event, _ = log.wait_for(
-            lambda event: (
-                event.kind == "host.waited"
-                and event.data["seconds"]["busy"] > 0.1
-                and event.data["seconds"]["idle"] < 0.05
-            ),
+            lambda event: event.kind == "host.waited" and event.waits_s["busy"] > 0.1 and event.waits_s["idle"] < 0.05,
             WAIT_TIMEOUT_S,
             "a wait",
         )
-        assert event.data["over"] >= 0.3 and event.source == "host"
+        assert event.period_s >= 0.3 and event.source == "host"
     finally:
         observer.stop()
         for process in (*busy, idle):

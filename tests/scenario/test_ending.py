@@ -548,7 +548,7 @@ def test_a_harness_error_at_the_end_gives_the_verdict_broken(context, ending, mo
 
     monkeypatch.setattr("fenceline.scenario.context.heal_and_recover", fail)
     assert context.finish(None) is not None
-    assert kinds("broken") == [{"reason": "ZeroDivisionError: a bug"}]
+    assert kinds("broken") == [{"reason": "ZeroDivisionError: a bug", "awaited": False}]
 
 
 @pytest.mark.parametrize(

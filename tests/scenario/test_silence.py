@@ -31,7 +31,7 @@ def test_silence_is_logged_with_the_queried_nodes(context):
     with pytest.raises(ClusterSilent):
         context.cluster.state()
     (event,) = kinds(context, "state.unknown")
-    assert event.data["nodes"] == ("rs-01", "rs-02") and event.data["unreachable"] == ()
+    assert event.nodes == {"rs-01", "rs-02"} and not event.unreachable
     assert event.data["asked_ns"] <= event.t_ns
     context.cluster.stack.broken = ClusterError("no member reports the cluster's state")
     with pytest.raises(ClusterError):

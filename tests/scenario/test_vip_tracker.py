@@ -14,7 +14,7 @@ def test_a_reply_without_a_name_is_attributed_to_the_holder_of_the_vip():
     log.record("guest", "node-02", "address", address, t_ns=30)
 
     def served(sent_ns, name=None):
-        return responder(log.record("client", None, "reply", {"sender": name, "sent_ns": sent_ns}))
+        return responder(log.record("client", None, "reply", {"ok": True, "sender": name, "sent_ns": sent_ns}))
 
     assert [served(15), served(25), served(35)] == ["node-01", None, "node-02"]
     assert served(35, "node-01") == "node-01"

@@ -388,7 +388,7 @@ def test_audited(context):
 # -- common behaviour ----------------------------------------------------------------------------------------------
 
 
-@pytest.mark.parametrize("words", ["the moon", "node rs-09", 'node "rs 01"', "rs-01", "the second standby"])
+@pytest.mark.parametrize("words", ["the moon", "node rs-09", 'node "rs 01"', "rs-09", "the second standby"])
 def test_an_unknown_node_is_not_the_clusters_failure(context, words):
     with pytest.raises(ClusterError, match="is not a node of this topology; use the active node"):
         assertions.is_fenced(context, words, SOON)

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import re
+from dataclasses import replace
 from types import SimpleNamespace
 
 import pytest
@@ -11,7 +12,6 @@ from fenceline.api.step_patterns import check_arguments
 from fenceline.core.errors import ClusterError, FaultError, Undecided
 from fenceline.judge import History, judge
 from fenceline.judge.exemptions.scenario import manual_changes
-from fenceline.model.event import Event
 from fenceline.model.impact import Impact
 from fenceline.model.verdict import Verdict
 from fenceline.observe.node_logs import NodeLogs
@@ -49,7 +49,7 @@ def test_a_command_hides_nothing_about_a_fault(context, command_at):
     before = [event for event in log.events if event.t_ns < logs.ns(command_at)]
     recorder = SimpleNamespace(clock=SimpleNamespace(now_ns=lambda: logs.ns(command_at)), events=lambda: before)
     added = []
-    recorder.record = lambda *fields: added.append(Event(logs.ns(command_at), *fields))
+    recorder.add = lambda event: added.append(replace(event, t_ns=logs.ns(command_at)))
     with manual_action(recorder, log.topology, logs.B, "true"):
         pass
     expected, actual = (

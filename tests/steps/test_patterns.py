@@ -303,7 +303,7 @@ def test_expectation_is_recorded_or_refused(context):
     preconditions.violation_allowed(context, "one instance")
     preconditions.outage_expected(context, "web", "so be it")
     assert [event.data for event in context.run.log.events() if event.kind == "expect"] == [
-        {"invariant": "single mount"},
+        {"invariant": "single mount", "always": True},
         {"invariant": "one instance", "always": False},
         {"outage": "web", "why": "so be it"},
     ]

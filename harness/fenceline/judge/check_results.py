@@ -12,7 +12,7 @@ from fenceline.judge.timeline.history import History
 from fenceline.judge.timeline.host_load import NEGLIGIBLE_S, host_delay_s, starvation_remark
 from fenceline.judge.timeline.intervals import IntervalSet, Key, Span, to_ns
 from fenceline.judge.timeline.resources import describe_start
-from fenceline.model.event import Event, HostWait
+from fenceline.model.event import Event, HostWait, RecordsRead
 from fenceline.model.verdict import CheckResult, ExemptionUse, Problem, Verdict
 
 MAX_EVIDENCE = 12
@@ -23,9 +23,14 @@ _EVIDENCE_KEYS = ("t_ns", "late_ns", "source", "node", "kind", "data")
 def to_evidence(events: Iterable[Event | None]) -> tuple[dict[str, Any], ...]:
     """Return the first ``MAX_EVIDENCE`` distinct events in the form that ``CheckResult.evidence`` holds."""
     distinct = {id(event.data): event for event in events if event is not None}
-    return tuple(
-        {key: getattr(event, key) for key in _EVIDENCE_KEYS} for event in islice(distinct.values(), MAX_EVIDENCE)
-    )
+    return tuple(map(_as_evidence, islice(distinct.values(), MAX_EVIDENCE)))
+
+
+def _as_evidence(event: Event) -> dict[str, Any]:
+    evidence = {key: getattr(event, key) for key in _EVIDENCE_KEYS}
+    if isinstance(event, RecordsRead):  # the records would bloat the verdict
+        evidence["data"] = event.data | {"records": len(event.records)}
+    return evidence
 
 
 def judge_duration(

@@ -87,7 +87,8 @@ class Event:
         **values: Any,
     ) -> Event:
         kind, source = kind or cls.kind, source or cls.source
-        actual = EVENT_TYPES.get(kind, Decision if source == DECISION_SOURCE else Event)
+        # Whatever its kind, nothing from a node's log can pass for an observation.
+        actual = Decision if source == DECISION_SOURCE and kind != "log" else EVENT_TYPES.get(kind, Event)
         if values or data is None:
             data = (data or {}) | actual._as_data(values)
         try:

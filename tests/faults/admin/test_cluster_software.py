@@ -135,7 +135,7 @@ def test_unreachable_node_leaves_the_stop_unknown(systemd_cluster):
         systemd_cluster.faults.inject(make_fault("software-stop", nodes=(OTHER,)))
     assert (
         systemd_cluster.log.events()[-1].kind == "fault.unconfirmed"
-        and "was_ignored" not in systemd_cluster.log.events()[-1].data
+        and not systemd_cluster.log.events()[-1].data["was_ignored"]
     )
 
 

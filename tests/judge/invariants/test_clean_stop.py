@@ -36,7 +36,7 @@ def stop_requested(undone: bool = True, **more: object) -> Log:
     ("case", "log", "verdict"),
     [
         ("the stack keeps running", lambda: stop_requested(), Verdict.FAIL),
-        ("it is unknown whether the stack stopped", lambda: stop_requested(was_ignored=False), Verdict.INVALID),
+        ("it is unknown whether the stack stopped", lambda: stop_requested(undone=False), Verdict.INVALID),
         (
             "another fault may have delayed the stop",
             lambda: stop_requested().fault(30, "disk-delay", id=2, impact=Impact(slower_s=30)),

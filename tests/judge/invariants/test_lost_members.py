@@ -193,7 +193,9 @@ def test_with_sbd_the_poison_pill_is_the_evidence():
 
     assert hung().end(200).check(NAME).verdict is FAIL
     assert hung().write(8, A, lun="pills").end(200).check(NAME).verdict is PASS
-    assert hung().add(90, "scenario", None, "quiet").end(200).check(NAME).verdict is PASS  # some writes are missing
+    assert (
+        hung().add(90, "scenario", None, "quiet", since_ns=0).end(200).check(NAME).verdict is PASS
+    )  # some writes are missing
 
 
 def test_hours_of_link_flapping_are_judged_quickly():

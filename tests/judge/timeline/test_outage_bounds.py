@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
+
 import pytest
 
 from fenceline.judge import History, all_incidents
@@ -29,9 +31,12 @@ def with_stall() -> Log:
 )
 def test_a_lost_syn_is_overdue_sooner_than_a_reply(connect_ns, overdue_s):
     log = with_stall().bad(4, 6).good(6, 9, A)
-    for event in log.events:
-        if event.kind == "reply":
-            event.data["connect_ns"] = 1_000_000 if event.data["ok"] else connect_ns
+    log.events = [
+        replace(event, data=event.data | {"connect_ns": 1_000_000 if event.ok else connect_ns})
+        if event.kind == "reply"
+        else event
+        for event in log.events
+    ]
     assert error_bound_s(log) == pytest.approx(0.016 + overdue_s + END_S)
 
 

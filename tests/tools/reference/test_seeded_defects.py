@@ -27,8 +27,8 @@ def twice() -> Log:
 @pytest.mark.parametrize(
     ("log", "tags", "answer", "is_right"),
     [
-        (twice, ("known_bad",), "| single mount |", True),
-        (lambda: twice().expect_break("single mount"), ("known_bad",), "| single mount |", True),
+        (twice, ("known_bad",), "| single mount, ", True),
+        (lambda: twice().expect_break("single mount"), ("known_bad",), "| single mount, ", True),
         (green, ("known_bad",), "**missed in 1 of 1 runs**", False),
         (green, (), "1 runs, 0 false alarms", True),
         (twice, (), "False alarm: run", False),

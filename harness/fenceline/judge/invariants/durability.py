@@ -17,7 +17,6 @@ from fenceline.judge.timeline.records import (
     lost_records,
     missing_from,
     reads_of,
-    without_records,
     writes_to,
 )
 from fenceline.model.event import Event, ReadBack, Request, Thinned
@@ -101,7 +100,7 @@ class _Read:
 
     def __init__(self, history: History, tally: Tally, read: ReadBack, reported: set[tuple[int, ...]]) -> None:
         self._history, self._tally, self._read, self._reported = history, tally, read, reported
-        self._service, self._read_at, self._evidence = read.service, history.at(read.t_ns), without_records(read)
+        self._service, self._read_at, self._evidence = read.service, history.at(read.t_ns), read
         self._sent = {write.id: write for write in writes_to(history, read.service)}
         first_id = min(self._sent)  # earlier records are from an earlier scenario on the same cluster
         self._written = [

@@ -7,7 +7,7 @@ from itertools import chain, islice, pairwise, repeat
 from fenceline.judge.check_results import Tally
 from fenceline.judge.registry import invariant
 from fenceline.judge.timeline.history import History
-from fenceline.judge.timeline.records import reads_of, without_records
+from fenceline.judge.timeline.records import reads_of
 from fenceline.model.evidence import Evidence
 from fenceline.model.verdict import CheckResult
 
@@ -37,8 +37,8 @@ def same_on_every_node(history: History) -> CheckResult:
                 tally.fail(
                     later.t_ns,
                     reason,
-                    without_records(earlier),
-                    without_records(later),
+                    earlier,
+                    later,
                     kind="records-differ",
                     service=name,
                 )

@@ -6,7 +6,6 @@ the node that wrote it, or with None and the text of a malformed line.
 
 from __future__ import annotations
 
-from dataclasses import replace
 from itertools import groupby, pairwise
 
 from fenceline.judge.timeline.history import History, first
@@ -59,8 +58,3 @@ def recovery_point(history: History, service: str) -> dict[str, float] | None:
         windows = [Span(writes[0].t_ns, writes[-1].t_ns) for writes, _ in series]
         return {"writes": len(lost), "seconds": max((window.seconds for window in windows), default=0.0)}
     return None
-
-
-def without_records(read: ReadBack) -> ReadBack:
-    """Return ``read`` as evidence, with a count in place of its records, which would bloat the verdict."""
-    return replace(read, data=read.data | {"records": len(read.records)})
