@@ -330,7 +330,6 @@ def test_two_features_may_have_a_scenario_of_the_same_name(tmp_path):
     assert "2 scenarios passed" in summary
 
 
-@pytest.mark.xfail(strict=True, raises=AssertionError, reason="pytest.skip() in a step is judged as a harness error")
 def test_the_table_agrees_with_pytest_about_a_step_that_skips(tmp_path):
     conftest = CONFTEST + '@when("it skips")\ndef skips(): pytest.skip("not here")\n'
     feature = (

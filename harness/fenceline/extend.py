@@ -37,7 +37,6 @@ _ORIGINS = {
     "StorageKind": "model.storage:StorageKind",
     "DRIVERS": "machines.kinds:DRIVERS",
     "RealTimeKind": "machines.kinds:RealTimeKind",
-    "Uml": "machines.uml.kind:Uml",
     "rule": "config.lint.diagnostic:rule",
     "diagnostic_at": "config.lint.diagnostic:diagnostic_at",
     "SHOWN_BY_POWER_LOSS": "config.lint.diagnostic:SHOWN_BY_POWER_LOSS",
@@ -71,7 +70,6 @@ if TYPE_CHECKING:
     from fenceline.judge.timeline.resources import addresses as addresses
     from fenceline.machines.kinds import DRIVERS as DRIVERS
     from fenceline.machines.kinds import RealTimeKind as RealTimeKind
-    from fenceline.machines.uml.kind import Uml as Uml
     from fenceline.model.daemon import DaemonKind as DaemonKind
     from fenceline.model.declared_daemons import declare as declare
     from fenceline.model.event import is_event as is_event

@@ -18,7 +18,7 @@ from fenceline.config.adopt import acceptance
 from fenceline.judge.timeline.history import History
 from fenceline.judge.timeline.redundancy import redundancy
 from fenceline.model.cluster_status import status_problems
-from fenceline.model.event import is_event
+from fenceline.model.event import ManualStep, is_event
 from fenceline.model.load import load_topology
 from fenceline.model.verdict import Verdict
 from fenceline.observe.log import EventLog
@@ -118,7 +118,7 @@ def test_a_fenced_node_is_not_started_before_the_healing():
     relay.boot = "second"
     assert not called.wait(0.7)
     log.record("scenario", None, "healing", {"faults": []})
-    log.wait_for(is_event("manual", A, action="start"), 30, "the start")
+    log.wait_for(is_event(ManualStep, A, action="start"), 30, "the start")
     starter.stop()
 
 
@@ -201,7 +201,7 @@ def test_a_mistake_in_a_stopped_resource_does_not_block_the_acceptance(nodes, se
     group = f'<group id="shop">{ADDRESS.format("shop-ip", 52)}<primitive id="a" class="systemd" type="nginx"/></group>'
     result = attached(status(resource("web", *nodes)), group)
     severities = {diagnostic.rule: diagnostic.severity for diagnostic in result.diagnostics}
-    assert severities["resource-missing-from-group, no-monitor"] == severity
+    assert severities["no-monitor, resource-missing-from-group"] == severity
 
 
 def test_no_service_is_expected_on_a_node_with_a_ban_or_in_standby():

@@ -27,6 +27,7 @@ from fenceline.attach.settings import AttachError, Host
 from fenceline.config.adopt import acceptance
 from fenceline.config.adopt.attach_settings import _Mapper, application_listener
 from fenceline.faults.base import make_fault
+from fenceline.model.event import Request
 from fenceline.model.load import dump_topology, load_topology
 from fenceline.model.verdict import Verdict
 from fenceline.observe.log import EventLog
@@ -172,7 +173,11 @@ def check_probes(folder: Path) -> None:
         loop = ObserverLoop(log)
         LiveClient(*attached(**service), log, loop).start()
         try:
-            log.wait_for(lambda event, error=error: event.data.get("error", "") == error, WAIT_TIMEOUT_S, str(service))
+            log.wait_for(
+                lambda event, error=error: isinstance(event, Request) and event.error == error,
+                WAIT_TIMEOUT_S,
+                str(service),
+            )
             remote = RemoteClient(None, *attached(**service), log, loop)
         finally:
             loop.stop()

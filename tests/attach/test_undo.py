@@ -199,7 +199,7 @@ class Node:
 
     @property
     def outcome(self):
-        return [name for name in ("sysrq", "was_ignored") if (self.root / name).exists()]
+        return [name for name in ("sysrq", "undone") if (self.root / name).exists()]
 
 
 @pytest.fixture
@@ -219,7 +219,7 @@ def test_the_script_of_a_healed_fault_is_dropped(node):
 def test_stopping_the_unit_undoes_the_faults(node):
     node.isolate(0)
     node.run_agent(terminate=True)
-    assert node.outcome == ["was_ignored"] and not node.folder.exists()
+    assert node.outcome == ["undone"] and not node.folder.exists()
 
 
 def test_the_agent_outlasts_a_shutdown(node, stub):
@@ -249,17 +249,17 @@ def test_rules_do_not_count_as_removed_if_the_tool_fails(stub, firewall):
     ("isolation", "takeover", "outcome"),
     [
         ({"seconds": 60, "is_frozen": True, "members": 2}, None, "sysrq"),
-        ({"seconds": 0, "is_frozen": True}, None, "was_ignored"),
+        ({"seconds": 0, "is_frozen": True}, None, "undone"),
         ({"seconds": 60}, None, "sysrq"),
-        ({"seconds": 60, "members": 2}, None, "was_ignored"),
-        ({"seconds": 60, "is_mounted": False}, None, "was_ignored"),
+        ({"seconds": 60, "members": 2}, None, "undone"),
+        ({"seconds": 60, "is_mounted": False}, None, "undone"),
         ({"seconds": 0, "members": 2, "uses": [use("/srv/www", False), use("")]}, None, "sysrq"),
         (
             {"seconds": 0, "members": 2, "uses": [use("/srv/www", False), use("/boot", uuid="local")]},
             None,
-            "was_ignored",
+            "undone",
         ),
-        ({"seconds": 60}, "no", "was_ignored"),
+        ({"seconds": 60}, "no", "undone"),
         ({"seconds": 0}, "yes", "sysrq"),
     ],
 )

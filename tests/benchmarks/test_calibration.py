@@ -15,6 +15,7 @@ from benchmarks.failover_error import TARGET_P95_S, measure
 from fenceline.observe.client import ClientObserver, _Probe
 from fenceline.observe.dialogue import Answer
 from tests.judge.logs import VIP, A, Log, ns, topology
+from tests.observe.conftest import simulation  # noqa: F401  (a fixture)
 
 
 def known(begin: float, end: float) -> KnownOutage:

@@ -12,8 +12,8 @@ from fenceline.model.verdict import Verdict
 def test_only_the_moments_just_before_the_action_are_found(web, monkeypatch):
     events = [
         Event(0, "scenario", None, "chaos", {}),
-        Event(1 * SECOND, "guest", "rs-02", "mount", {"mounted": True}),
-        Event(8 * SECOND, "guest", "rs-02", "address", {"present": True}),
+        Event(1 * SECOND, "guest", "rs-02", "mount", {"mountpoint": "/srv", "mounted": True}),
+        Event(8 * SECOND, "guest", "rs-02", "address", {"ip": "10.0.0.1", "present": True}),
         Event(9 * SECOND, "scenario", None, "chaos.hit", {"number": 1}),
     ]
     monkeypatch.setattr(anchoring, "load_run", lambda folder: (events, web))

@@ -149,7 +149,7 @@ def test_an_anchored_action_waits_for_its_moment(context, tickle):
     context.run.log.listeners.append(
         lambda event: (
             event.kind == "fault.confirmed"
-            and event.data["id"] == 1
+            and event.data["id"] == "1"
             and context.run.log.record("bmc", A, "bmc.request", {"action": "off"})
         )
     )
@@ -343,7 +343,7 @@ def run_in_simulation(web, folder) -> tuple[list[tuple], float]:
                 lambda event: (
                     event.kind == "fault.confirmed"
                     and event.node is None
-                    and event.data["id"] == 1
+                    and event.data["id"] == "1"
                     and context.run.log.record("bmc", A, "bmc.request", {"action": "off"})
                 )
             )
@@ -368,9 +368,9 @@ def run_in_simulation(web, folder) -> tuple[list[tuple], float]:
 def test_in_virtual_time_an_hour_passes_quickly_and_exactly(web, tmp_path, tickle):
     events, elapsed_s = run_in_simulation(web, tmp_path / "a")
     at = {(kind, data["id"]): t_ns for t_ns, kind, _, data in events if kind in ("fault.begin", "fault.healed")}
-    assert at["fault.begin", 1] == 600 * 10**9 and at["fault.begin", 3] == 601 * 10**9
-    assert at["fault.begin", 2] == 600_200_000_000  # 200 ms after the fencing, to the nanosecond
-    assert (at["fault.healed", 1], at["fault.healed", 2]) == (1_800_500_000_000, 600_500_000_000)
+    assert at["fault.begin", "1"] == 600 * 10**9 and at["fault.begin", "3"] == 601 * 10**9
+    assert at["fault.begin", "2"] == 600_200_000_000  # 200 ms after the fencing, to the nanosecond
+    assert (at["fault.healed", "1"], at["fault.healed", "2"]) == (1_800_500_000_000, 600_500_000_000)
     assert elapsed_s < 3600 / 2
 
 

@@ -40,7 +40,7 @@ class Log:
         )
 
     def serves(self, node: str | None) -> Log:
-        return self.at(0.2, node, "reply", service="web", ok=node is not None, sender=node)
+        return self.at(0.2, node, "reply", service="web", ok=node is not None, sent_ns=0, sender=node)
 
     def silent(self, seconds: float = 1.0) -> Log:
         for _ in range(int(seconds / 0.2)):
@@ -158,7 +158,9 @@ def test_with_load_balancers_the_vip_owner_is_the_active_node():
     vip = str(tracker.topology.services["web"].vip.address)
     for node in ("lb1", "lb2"):
         tracker.add_event(Event(1, "guest", node, "address", {"ip": vip, "present": node == "lb2"}))
-    tracker.add_event(Event(2, "client", "www2", "reply", {"service": "web", "ok": True, "sender": "www2"}))
+    tracker.add_event(
+        Event(2, "client", "www2", "reply", {"service": "web", "ok": True, "sent_ns": 0, "sender": "www2"})
+    )
     assert tracker.active_node("web") == "lb2" and tracker.role("www2") == "real server"
 
 

@@ -115,7 +115,7 @@ def test_the_log_of_a_killed_run_can_be_read_and_never_passes(run):
 
 def test_a_run_keeps_its_verdict_in_the_corpus(run, tmp_path, monkeypatch):
     monkeypatch.setattr(corpus, "RUNS", tmp_path / "corpus")
-    run.log.record("scenario", None, "command", {"command": f"ls {run.folder}", "status": 0})  # packing shortens it
+    run.log.record("scenario", "rs-01", "command", {"command": f"ls {run.folder}", "status": 0})  # packing shortens it
     run.end()
     assert judge(*corpus.load(corpus.pack(run.folder, "tour"))).verdict == "FAIL"
 

@@ -113,10 +113,3 @@ def test_the_default_stack_is_a_plug_in_too(monkeypatch):
     monkeypatch.setattr(STACKS, "_items", {})
     with pytest.raises(HostError, match="no installed plug-in provides the default stack"):
         default_stack()
-
-
-def test_a_plug_in_in_a_former_entry_point_group_is_loaded(monkeypatch):
-    installed = {"fenceline.promises": [EntryPoint("old", "no_such_plug_in", "fenceline.promises")]}
-    monkeypatch.setattr(registry, "entry_points", lambda group: installed.get(group, []))
-    with pytest.raises(HostError, match="the invariant plug-in 'old'"):
-        Registry("invariant").load()

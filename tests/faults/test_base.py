@@ -78,6 +78,7 @@ def test_fault_lifecycle(cluster):
         "targets": ["rs-01"],
         "params": {"bad": ""},
         "impact": {"disturbed": ["web"]},
+        "is_generated": False,
     }
     assert fault_events(cluster)[2][1]["evidence"] == active.evidence
     assert cluster.faults.active == [] and active.healed

@@ -70,7 +70,7 @@ def test_off_cuts_the_power_of_this_node_only_and_is_logged(bench):
     assert bench.reported("bmc.request") == [
         (FIRST, {"action": "off", "sender": bench.reported("bmc.request")[0][1]["sender"]})
     ]
-    assert bench.reported("bmc.done") == [(FIRST, {"action": "off", "ok": True, "error": None})]
+    assert bench.reported("bmc.done") == [(FIRST, {"action": "off", "ok": True})]
 
 
 def test_a_slow_start_delays_neither_the_answer_nor_the_other_bmc(bench):
@@ -158,7 +158,7 @@ def test_lying_mode_reports_off_without_cutting_the_power(bench):
     assert bench.power(FIRST, "off")[0] == 0
     assert "is off" in bench.power(FIRST, "status")[1]
     assert bench.machines[FIRST].calls == []
-    assert (FIRST, {"action": "off", "ok": True, "error": None, "mode": "lies"}) in bench.reported("bmc.done")
+    assert (FIRST, {"action": "off", "ok": True, "mode": "lies"}) in bench.reported("bmc.done")
     bench.rack.set_mode(FIRST, BmcMode.NORMAL)
     assert "is on" in bench.power(FIRST, "status")[1]
 
@@ -167,7 +167,7 @@ def test_early_mode_reports_off_at_once_and_cuts_later(bench, later):
     bench.rack.set_mode(FIRST, BmcMode.EARLY(1.5))
     assert bench.power(FIRST, "off")[0] == 0
     assert "is off" in bench.power(FIRST, "status")[1] and bench.machines[FIRST].calls == []
-    assert bench.reported("bmc.done")[0] == (FIRST, {"action": "off", "ok": True, "error": None, "mode": "early"})
+    assert bench.reported("bmc.done")[0] == (FIRST, {"action": "off", "ok": True, "mode": "early"})
     assert bench.power(FIRST, "on")[0] == 0  # like fence_ipmilan: power on as soon as the status is off
     assert "is on" in bench.power(FIRST, "status")[1]
     assert later.seconds == [1.5, 1.5]

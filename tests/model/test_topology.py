@@ -312,11 +312,11 @@ INCONSISTENT = {
         "nodes.rs-02.addresses.service: 192.168.98.12 is already used by rs-01",
     ),
     "ids without a configuration": (
-        {"stack__ids": {"web": "g-web"}},
+        {"stack__resource_ids": {"web": "g-web"}},
         "stack.resource_ids: have no meaning without stack.config",
     ),
     "ids of no service": (
-        {"stack__ids": {"wbe": "g-web"}, "stack__config": "own"},
+        {"stack__resource_ids": {"wbe": "g-web"}, "stack__config": "own"},
         "stack.resource_ids.wbe: there is no service 'wbe'",
     ),
     "VIP of another service": (

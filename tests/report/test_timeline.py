@@ -200,7 +200,10 @@ def test_replicas_have_a_lane_if_present():
 
 def test_acknowledged_appends_are_shown():
     log = sample.heartbeat_cut() + [
-        event(30 + number / 10, "append", "rs-01", service="web", id=number, ok=number < 40) for number in range(60)
+        event(
+            30 + number / 10, "append", "rs-01", service="web", id=number, ok=number < 40, sent_ns=at(30 + number / 10)
+        )
+        for number in range(60)
     ]
     root = picture(log)
     assert {"record acked", "not acked"} <= set(texts(root))
@@ -303,7 +306,9 @@ def test_an_expected_violation_is_flagged_too():
     assert "violated: single mount" in texts(root) and not any("steps" in text for text in texts(root))
 
 
-@pytest.mark.parametrize("events", [[], [event(3, "tick", "rs-01")], [event(3, "reply", service="web", ok=True)]])
+@pytest.mark.parametrize(
+    "events", [[], [event(3, "tick", "rs-01")], [event(3, "reply", service="web", ok=True, sent_ns=0)]]
+)
 def test_an_almost_empty_log_can_be_drawn(events):
     judgement = Judgement(Verdict.BROKEN, (CheckResult("harness", Verdict.BROKEN, "no host"),))
     root = ElementTree.fromstring(timeline_svg(events, sample.web_iscsi(), judgement))
@@ -318,7 +323,7 @@ def test_no_outage_is_claimed_only_if_a_client_probed():
 
 def test_text_is_escaped_everywhere():
     log = [
-        event(0, "scenario.begin", version=1, name=NASTY, origin=NASTY, seed=NASTY),
+        event(0, "scenario.begin", version=1, name=NASTY, origin=NASTY, seed=1),
         event(1, "fault.begin", id="1", fault=NASTY, targets=[NASTY]),
         event(1, "fault.injected", id="1"),
         event(1, "power.off", "rs-01", why=NASTY),

@@ -20,7 +20,7 @@ TRACE = [
     Event(2 * S, "x", "b", "write"),
     Event(3 * S, "x", "b", "tick"),
     Event(4 * S, "x", "b", "write"),
-    Event(5 * S, "x", "b", "address", {"present": True}),
+    Event(5 * S, "x", "b", "address", {"ip": "10.0.0.1", "present": True}),
     Event(6 * S, "x", "b", "power.off"),
 ]
 

@@ -66,7 +66,7 @@ def refusal(capsys, *arguments):
 
 
 def replay(run, *options):
-    return "replay", str(run), "--until", "1s", "--anyway", *options
+    return "replay", str(run), "--until", "1s", "--force", *options
 
 
 @pytest.mark.parametrize("field", EXECUTABLE)

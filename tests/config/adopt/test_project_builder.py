@@ -671,6 +671,6 @@ def test_service_addresses_use_the_service_interface(cards, left):
 @pytest.mark.parametrize("case", ["cib-colocation-without-score", "cib-node-attribute"])
 def test_a_colocation_that_pacemaker_may_ignore_is_still_expected_to_hold(case):
     """Two services would hide the mistake: each could run on its own node, and no client would probe the second."""
-    folder = Path(__file__).parents[2] / "formats" / "cases" / case
+    folder = Path(__file__).parents[1] / "formats" / "cases" / case
     [service] = make_project(read_input_files([str(folder / "cib.xml")])).topology.services.values()
     assert len(service.group) == 2

@@ -227,4 +227,4 @@ def test_a_network_between_two_sites_has_its_configured_latency_and_bandwidth():
 )
 def test_a_line_that_makes_no_sense_is_refused(line, expected):
     with pytest.raises(TopologyError, match=expected):
-        load_with_overrides("web-iscsi", (), {"networks": {"heartbeat": {"line": line}}}, "the test")
+        load_with_overrides("web-iscsi", (), {"networks": {"heartbeat": {"link_quality": line}}}, "the test")
