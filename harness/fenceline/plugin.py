@@ -313,6 +313,8 @@ def _marker_problem(item: pytest.Item) -> str | None:
     topologies = marker.args if marker else ()
     if has_fixture and not (topologies and all(isinstance(name, str) for name in topologies)):
         return f'{where} needs a topology: add @pytest.mark.{FENCELINE}("TOPOLOGY")'
+    if sum(each.name == FENCELINE and bool(each.args) for each in item.own_markers) > 1:
+        return f"{where} has several markers with a topology: name all topologies in one"
     if topologies and not has_fixture:
         return f"{where} would not use its topology: give it the parameter `{FENCELINE}`"
     if unknown := sorted({key for each in item.iter_markers(FENCELINE) for key in each.kwargs} - {*_MARKER_OPTIONS}):

@@ -8,6 +8,7 @@ import textwrap
 
 import pytest
 
+from fenceline import then
 from tests.plugin_helpers import CONFTEST, session
 
 #: A fake cluster has no clients, so the other checks would make every run BROKEN.
@@ -45,13 +46,35 @@ CASES = {
     "names_no_fault": ("fenceline.inject('power-of', node='rs-01')", "INVALID"),
     "names_no_step": ("fenceline.step('Then all is well')", "INVALID"),
     "names_no_service": ("fenceline.expect_answers(service='wbe')", "INVALID"),
+    "catches_a_mistake": ("with contextlib.suppress(Exception): fenceline.inject('power-of')", "INVALID"),
+    "catches_a_bug": (
+        "with contextlib.suppress(KeyError): fenceline.expect_condition(lambda: {}[1], 'x', within_s=1)",
+        "BROKEN",
+    ),
+    "catches_in_a_step": ("fenceline.step('Then it is lenient')", "FAIL"),
+    "catches_in_a_callback": (
+        "fenceline.expect_condition(lambda: lenient(fenceline) or True, 'x', within_s=9)",
+        "FAIL",
+    ),
+    "polls_no_node": (
+        "fenceline.expect_condition(lambda: fenceline.query('x', 'true').ok, 'x', within_s=1)",
+        "INVALID",
+    ),
+    "heals_by_parameters_only": ("fenceline.heal(node='rs-01')", "INVALID"),
+    "has_no_limit": ("fenceline.expect_downtime(float('nan'))", "INVALID"),
+    "raises_a_group": ("raise ExceptionGroup('soft', [AssertionError('x')])", "FAIL"),
     "skips": ("pytest.skip('later')", "UNKNOWN"),
 }
 HEAD = """\
 import contextlib, unittest, pytest
-from fenceline import events
+from fenceline import events, then
 
 pytestmark = pytest.mark.fenceline("web-iscsi")
+
+@then("it is lenient")
+def lenient(scenario):
+    with contextlib.suppress(AssertionError):
+        scenario.expect_fenced(within_s=1)
 
 def check(value):
     assert value
@@ -99,14 +122,14 @@ def test_the_saved_verdict_says_whose_failure_it_was(cases):
 
 
 def test_pytest_fails_all_but_the_pass_and_the_skip(cases):
-    for name in CASES:
+    for name in CASES:  # also a test that has caught its error
         assert cases.phase(name)["outcome"] == {"passes": "passed", "skips": "skipped"}.get(name, "failed"), name
     assert re.search(r'"test_own.py:\d+" failed at .*\'web\' == \'other\'', cases.output)
 
 
 def test_allure_shows_the_calls_as_steps(cases):
     results = {
-        re.search(r"test_\w+", each["name"])[0]: each
+        re.search(r"test_\w+(?= |$)", each["name"])[0]: each
         for each in map(json.loads, map(type(cases.folder).read_text, cases.folder.glob("allure/*-result.json")))
     }
     assert results["test_trips_fenceline"]["status"] == "broken"
@@ -135,6 +158,7 @@ def test_topologies_and_repetitions_multiply_also_under_xdist(tmp_path):
     ("marker", "parameter", "message"),
     [
         ("", "fenceline", "needs a topology"),
+        ("@pytest.mark.fenceline('a')\n@pytest.mark.fenceline('b')", "fenceline", "has several markers"),
         ("@pytest.mark.fenceline('web-iscsi')", "", "would not use its topology"),
         ("@pytest.mark.fenceline('web-iscsi', change={})", "fenceline", "the marker has no option 'change'"),
     ],
@@ -152,3 +176,36 @@ def test_an_attached_cluster_runs_no_python_test(tmp_path):
         "--live",
     )
     assert done.code == 0 and "a real cluster runs only Gherkin" in done.output
+
+
+def test_namesakes_have_their_own_rows_and_a_teardown_cannot_expect(tmp_path):
+    code = """
+        import pytest
+
+        pytestmark = pytest.mark.fenceline("web-iscsi")
+
+        @pytest.fixture
+        def late(fenceline):
+            yield
+            fenceline.expect_not_fenced()
+
+        class TestA:
+            def test_same(self, fenceline): assert False
+
+        class TestB:
+            def test_same(self, late): pass
+    """
+    output = run(tmp_path, code).output
+    assert re.search(r"FAIL .*TestA::test_same", output) and re.search(r"PASS .*TestB::test_same", output)
+    assert "the run was judged when the test returned" in output and "this table does not show: 1" in output
+
+
+def test_a_step_that_would_never_run_is_refused():
+    async def awaited(scenario): ...
+
+    def yielding(scenario):
+        yield
+
+    for function in (awaited, yielding):
+        with pytest.raises(TypeError, match="would never run"):
+            then("it is checked")(function)

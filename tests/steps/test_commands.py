@@ -205,6 +205,23 @@ def test_fails_over(context, reply):
     green(failover.fails_over, context, None, B)
 
 
+def test_a_later_action_gives_a_failover_no_more_time(context, reply):
+    reply("rs-01")
+    context.clock.sleep(1)
+    context.moments.mark_step_start("when")
+    context.moments.mark_fault()
+    context.clock.sleep(3)
+    reply("rs-02")
+    context.clock.sleep(1)
+    context.moments.mark_step_start("when")
+    context.moments.mark_fault()
+    context.moments.mark_step_start("then")
+    context.clock.sleep(0.1)
+    reply("rs-02")
+    red(failover.fails_over, context, None, None, "1", match="answered by rs-02")
+    green(failover.fails_over, context, None, None, "5")
+
+
 def test_is_fenced_within_the_budget(context, emit):
     red(failover.is_fenced_within_budget, context, A, match="not within 30 s")
     fault_was(context, 1)

@@ -68,6 +68,7 @@ def test_node_without_power_is_fenced_when_its_device_reports_success(context, e
     fault_was(context, 1)
     emit("rs-01", "bmc.done", 0.1, action="status", ok=True)
     green(assertions.is_fenced, context, A, "5")
+    green(assertions.somebody_fenced, context, "5")
 
 
 def test_a_fencing_before_the_fault_does_not_count(context, emit):

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import functools
+import inspect
 from collections.abc import Callable
 from typing import Any, Literal, TypeVar
 
@@ -18,6 +19,10 @@ def _decorator(
     keyword: Literal["given", "when", "then"], text: str, needs: tuple[str, ...], harm: Harm | None = None
 ) -> Callable[[F], F]:
     def register(function: F) -> F:
+        is_deferred = inspect.iscoroutinefunction, inspect.isgeneratorfunction, inspect.isasyncgenfunction
+        if any(check(function) for check in is_deferred):
+            raise TypeError(f"the step {text!r} would never run: write it without `async` and `yield`")
+
         @functools.wraps(function)
         def step(context: ScenarioContext, **arguments: Any) -> None:
             __tracebackhide__ = True

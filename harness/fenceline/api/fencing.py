@@ -44,7 +44,8 @@ def was_already_off(context: ScenarioContext, node: str):
 
 def expect_fenced(context: ScenarioContext, node: str | None, within_s: float) -> None:
     """Require that ``node`` is fenced, or else any node, as in a split that either side may win."""
-    matches = [was_fenced(node), *([was_already_off(context, node)] if node else [])]
+    candidates = [node] if node else context.cluster.topology.nodes
+    matches = [was_fenced(node), *(was_already_off(context, name) for name in candidates)]
     context.since_fault.expect_event(
         lambda event: any(is_match(event) for is_match in matches),
         within_s,

@@ -14,7 +14,7 @@ from fenceline.api import service as service_checks
 from fenceline.api.invariants import assert_invariant
 from fenceline.api.step_patterns import check_arguments
 from fenceline.chaos.schedule import is_node_phrase, resolve_roles
-from fenceline.core.errors import FaultError
+from fenceline.core.errors import ClusterError, FaultError, FencelineError
 from fenceline.faults import FAULTS
 from fenceline.faults.parameters import parse_parameters
 from fenceline.guest.ssh import Result
@@ -41,10 +41,13 @@ def _step(
         def call(self: Scenario, /, *args: P.args, **kwargs: P.kwargs) -> T:
             __tracebackhide__ = True
             if not self._records_steps or self._context.steps.is_running:
-                return method(self, *args, **kwargs)
+                with self._context.steps.within_step():
+                    return method(self, *args, **kwargs)
             context = self._started()
             text = _call_text(method.__name__, args, kwargs)
             with allure.step(text), context.steps.running(kind, text, harm):
+                if any(isinstance(value, float) and math.isnan(value) for value in (*args, *kwargs.values())):
+                    raise FaultError("NaN is no limit: nothing exceeds it")
                 service = kwargs.get("service") or context.service
                 _require(context, (capability.format(service=service) for capability in needs))
                 return method(self, *args, **kwargs)
@@ -77,8 +80,8 @@ class Scenario:
     A `node` is a node's name or a role, such as "the active node", "the standby" or "the DC". A role means the node
     that had it at the start, except for "the node that serves now". `service` defaults to that of the test.
 
-    Times are seconds on the cluster's clock. `within_s` counts from the last injection or healing. Where it is `None`,
-    a failover or a fencing gets the service's budget, and a state is checked once the cluster has reacted.
+    Times are seconds on the cluster's clock. `within_s` counts from the last `inject`, `heal` or `run`. Where it is
+    `None`, a failover or a fencing gets the service's budget, and a state is checked when the cluster has reacted.
     """
 
     def __init__(self, context: ScenarioContext, bring_up: Callable[[], None] | None = None) -> None:
@@ -87,6 +90,10 @@ class Scenario:
 
     def _started(self) -> ScenarioContext:
         """Bring the cluster up, if that is still due. A fixture may need it before the test begins."""
+        if self._context.is_finished:
+            raise FencelineError(
+                "the run was judged when the test returned: move this call from the teardown into the test"
+            )
         if (bring_up := self._bring_up) is not None:
             self._bring_up = None
             bring_up()
@@ -134,6 +141,8 @@ class Scenario:
     @_step("when")
     def heal(self, fault: str | None = None, **parameters: Any) -> None:
         """Heal the active faults that have this name and these parameters, or else all faults."""
+        if fault is None and parameters:
+            raise FaultError(f"name the fault that has the parameter {min(parameters)}, or heal all faults without any")
         if fault is None:
             self._context.faults.heal_all()
         else:
@@ -148,7 +157,11 @@ class Scenario:
     @_step("")
     def query(self, node: str, command: str) -> Result:
         """Run a shell command that only looks. The cluster is held responsible for whatever it causes."""
-        return commands.query(self._context, self.node(node), command)
+        try:
+            name = self.node(node)
+        except ClusterError as error:  # a poll would take that for a node that is down
+            raise FaultError(error.message) from None
+        return commands.query(self._context, name, command)
 
     @_step("")
     def sleep(self, seconds: float) -> None:
@@ -218,6 +231,7 @@ class Scenario:
         """Wait until the service is back, and return its longest failover time so far.
 
         That is 0 without an outage, and infinite if the service is still down when its budget is used up.
+        The wait takes seconds, so put expectations with a short `within_s` first.
         """
         worst = self._context.judge.worst_incident(self._service(service), self._budget_s(None, service))
         is_down = any(incident.end_ns is None for incident in self._context.judge.incidents(self._service(service)))

@@ -9,6 +9,7 @@ from fenceline.core.errors import CheckFailed, Undecided
 from fenceline.model.event import (
     Event,
     FaultBegin,
+    FaultHealed,
     PoweredOn,
     Request,
     good_reply,
@@ -65,7 +66,31 @@ def relocates(context: ScenarioContext, service: str, node: str, within_s: float
             start_ns,
         )
         since_ns = max(since_ns, cast(Request, left).sent_ns)
+    else:
+        _expect_earlier_takeover_in_time(context, service, lambda owner: owner == name, within_s)
     expect_served_by(context, service, name, within_s, since_ns)
+
+
+def _expect_earlier_takeover_in_time(
+    context: ScenarioContext, service: str, is_new_owner: Callable[[str | None], bool], within_s: float
+) -> None:
+    """If the service moved before the last action, count from the action before the move.
+
+    Otherwise any later action, even a harmless command, would give the cluster more time.
+    """
+    start_ns, events, owner = (
+        context.moments.when_steps_start_ns,
+        context.run.log.events(),
+        _responders(context, service),
+    )
+    moved = next((reply for reply in filter(good_reply(service, start_ns), events) if is_new_owner(owner(reply))), None)
+    if moved is None or moved.t_ns >= context.moments.last_fault_ns:
+        return
+    actions_ns = (event.t_ns for event in events if isinstance(event, FaultBegin | FaultHealed))
+    action_ns = max((ns for ns in actions_ns if start_ns <= ns <= moved.t_ns), default=start_ns)
+    context.assertions_from(action_ns).expect_in_time(
+        lambda _: moved.t_ns, within_s, f"{service} answered by {owner(moved)}"
+    )
 
 
 def _was_serving(context: ScenarioContext, service: str, node: str) -> bool:
@@ -174,10 +199,15 @@ def fails_over(context: ScenarioContext, service: str, node: str | None, within_
     new_owner = context.node(node) if node else None
     if new_owner == old_owner:
         raise CheckFailed(f"{service} cannot fail over to {new_owner}, where it ran already")
+
+    def is_new_owner(name: str | None) -> bool:
+        return name not in (None, old_owner) and new_owner in (None, name)
+
+    _expect_earlier_takeover_in_time(context, service, is_new_owner, within_s)
     expect_return(
         context,
         service,
-        lambda event: is_good(event) and owner(event) not in (None, old_owner) and new_owner in (None, owner(event)),
+        lambda event: is_good(event) and is_new_owner(owner(event)),
         within_s,
         f"{service} answered by {new_owner or f'another node than {old_owner}'}",
     )

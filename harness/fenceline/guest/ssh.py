@@ -69,6 +69,8 @@ class Result:
 
     Attributes:
         status: The exit status, or -1 if the connection was lost.
+        out: The standard output.
+        err: The standard error.
         seconds: How long the command took.
     """
 

@@ -329,7 +329,7 @@ class AllureBridge:
             return
         judgement = _JUDGEMENTS.get(result.uuid)
         state = item.stash.get(_STATE, None)
-        if call.when == "call" and judgement is not None and judgement.verdict is not Verdict.PASS:
+        if call.when != "teardown" and judgement is not None and judgement.verdict is not Verdict.PASS:
             result.status = Status.FAILED if judgement.verdict is Verdict.FAIL else Status.BROKEN
             _prepend_reason(result, f"verdict {judgement.verdict}: {judgement.reason}")
             details, deciding = result.statusDetails, judgement.deciding_result

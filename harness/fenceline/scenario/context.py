@@ -63,6 +63,7 @@ class ScenarioContext:
         self._roles: dict[str, str] = {}
         self._service = ""
         self.is_finished = False
+        self._errors: list[BaseException] = []  # those that the judge was told of
         #: What the Given step asked for: the topology's short name or absolute path, and the changes to it.
         self.given: tuple[str, dict[str, Any] | None] = "", None
         self.moments = ReferenceTimes(run.log)
@@ -182,6 +183,9 @@ class ScenarioContext:
 
     def record_error(self, error: BaseException) -> None:
         """Tell the judge of an ``error`` that the scenario raised, so that it cannot pass."""
+        if self.run.topology is None or any(error is earlier for earlier in self._errors):
+            return
+        self._errors.append(error)
         self.steps.add_error(error)
         if isinstance(error, FaultError):
             if not events_of(FaultUnconfirmed, self.run.log.events()):
@@ -303,19 +307,20 @@ class ScenarioContext:
     @property
     def since_fault(self) -> TimedAssertions:
         """Assertions that count from the last fault or healing."""
-        return self._assertions_from(self.moments.last_fault_ns)
+        return self.assertions_from(self.moments.last_fault_ns)
 
     @property
     def since_when_steps(self) -> TimedAssertions:
         """Assertions that count from the start of the When steps before this Then step, even if they healed a fault."""
-        return self._assertions_from(self.moments.when_steps_start_ns)
+        return self.assertions_from(self.moments.when_steps_start_ns)
 
     @property
     def from_now(self) -> TimedAssertions:
         """Assertions that count from now."""
-        return self._assertions_from(self.clock.now_ns())
+        return self.assertions_from(self.clock.now_ns())
 
-    def _assertions_from(self, begin_ns: int) -> TimedAssertions:
+    def assertions_from(self, begin_ns: int) -> TimedAssertions:
+        """Return assertions that count from ``begin_ns``."""
         # Not ``self.cluster``, which raises: some assertions only read the log.
         return TimedAssertions(self.run.log, cast(Cluster, self._cluster), begin_ns)
 

@@ -29,9 +29,9 @@ def marker_option(item: Any, name: str) -> Any:
 
 
 def title_of(item: Any) -> str:
-    """Return the title of a scenario: that in its feature file, or else the name of its function."""
+    """Return the title of a scenario: that in its feature file, or else its test id without the parameters."""
     template = getattr(item.parent, "templates", {}).get(item.originalname)
-    return str(template.name if template else item.originalname)
+    return str(template.name if template else item.nodeid.partition("[")[0])
 
 
 def example_row(item: Any) -> Mapping[str, str]:

@@ -12,7 +12,7 @@ from typing import Any
 
 import pytest
 
-from fenceline.core.errors import CheckFailed, ClusterSilent, Undecided
+from fenceline.core.errors import CheckFailed, ClusterSilent, FaultError, Undecided
 from fenceline.model.event import Step
 from fenceline.model.verdict import Harm
 
@@ -25,6 +25,8 @@ def is_failed_check(error: BaseException | None) -> bool:
     """Return whether ``error`` says that the cluster failed: a check of Fenceline's or an assertion of the user's."""
     if isinstance(error, CheckFailed):
         return True
+    if isinstance(error, BaseExceptionGroup):
+        return all(map(is_failed_check, error.exceptions))
     if not isinstance(error, AssertionError | pytest.fail.Exception) or isinstance(error, pytest.xfail.Exception):
         return False
     frames = [frame for frame, _ in traceback.walk_tb(error.__traceback__)]
@@ -63,6 +65,7 @@ class StepLog:
     def __init__(self, context: Any) -> None:
         self._context = context
         self._recorded: BaseException | None = None
+        self._inner_errors: list[BaseException] = []
         self.is_running = False
 
     def begin(self, kind: str, text: str) -> None:
@@ -79,19 +82,34 @@ class StepLog:
         # pytest appends the values of the failed expression to the message of an assert statement.
         message = error and (str(error).partition("\nassert ")[0] or type(error).__name__)
         self._record(Step(text=text, status=_status(error), error=message or None, harm=harm if error else None))
+        inner_errors, self._inner_errors = self._inner_errors, []
+        for caught in (inner for inner in inner_errors if inner is not error):
+            self._context.record_error(caught)
+
+    @contextlib.contextmanager
+    def within_step(self) -> Iterator[None]:
+        """Run the block as part of another step. A failure or a mistake in it counts even if that step catches it."""
+        __tracebackhide__ = True
+        try:
+            yield
+        except (CheckFailed, FaultError, Undecided) as error:
+            self._inner_errors.append(error)
+            raise
 
     @contextlib.contextmanager
     def running(self, kind: str, text: str, harm: Harm | None = None) -> Iterator[None]:
         """Record the block as a step, unless it is part of one."""
         __tracebackhide__ = True
         if self.is_running:
-            yield
+            with self.within_step():
+                yield
             return
         self.begin(kind, text)
         try:
             yield
         except (Exception, pytest.fail.Exception, pytest.skip.Exception) as error:
             self.end(text, error, harm)
+            self._context.record_error(error)  # now, because the test may catch it
             raise
         self.end(text)
 
