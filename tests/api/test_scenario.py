@@ -61,6 +61,7 @@ CASES = {
         "INVALID",
     ),
     "heals_by_parameters_only": ("fenceline.heal(node='rs-01')", "INVALID"),
+    "heals_an_inactive_fault": ("fenceline.heal('hang', node='rs-01')", "INVALID"),
     "has_no_limit": ("fenceline.expect_downtime(float('nan'))", "INVALID"),
     "raises_a_group": ("raise ExceptionGroup('soft', [AssertionError('x')])", "FAIL"),
     "skips": ("pytest.skip('later')", "UNKNOWN"),

@@ -9,7 +9,7 @@ import pytest
 from pytest_bdd import parsers
 
 from fenceline.cli.commands.faults import describe
-from fenceline.core.errors import ClusterError, FaultError
+from fenceline.core.errors import FaultError
 from fenceline.faults import FAULTS, make_fault
 from fenceline.faults.base import OnNode, fault
 from fenceline.faults.compatibility import incompatibility
@@ -192,5 +192,5 @@ def test_healing_without_an_active_fault_is_an_error(tmp_path):
 
     with make_cluster(load_topology("web-iscsi"), tmp_path) as cluster:
         context = make_context(cluster, tmp_path, "web")
-        with pytest.raises(ClusterError, match="no fault power-off or hang is active, so there is nothing to heal"):
+        with pytest.raises(FaultError, match="no fault power-off or hang is active, so there is nothing to heal"):
             context.faults.heal_any([("power-off", {"node": "rs-01"}), ("hang", {"node": "rs-01"})])

@@ -30,6 +30,7 @@ def base(ready: bool = True, load: bool = True, ticks: bool = True) -> Log:
         ("never ready", base(ready=False), INVALID, "never ready"),
         ("broken", base().add(5, "scenario", None, "broken", reason="the disk is full"), BROKEN, "the disk is full"),
         ("broken beats invalid", base(ready=False).add(5, "scenario", None, "broken", reason="x"), BROKEN, "x"),
+        ("precondition", base().fault(5, "awaited", A, confirmed=False), INVALID, "could not go on at 5.000 s: "),
         ("confirmed", base().fault(5, "hang", A), PASS, ""),
         (
             "unconfirmed",

@@ -134,32 +134,17 @@ def test_runs_in_another_place_are_the_same_runs(tmp_path, transfer):
         assert [Path(run.folder).parent for run in history.runs(db)] == [base] * len(OLD)
 
 
-def test_a_verdict_without_incidents_is_kept_apart(tmp_path, capsys):
-    make_runs(tmp_path / "a", OLD)
-    for path in tmp_path.glob("a/*/verdict.json"):
-        path.write_text(path.read_text().replace('"incidents"', '"outages"'))
-    runs = history.load(tmp_path / "a") + make_runs(tmp_path / "b", OLD)
-    assert len(history.by_series(runs)) == 2 and "old definition" in history_page(runs, tmp_path)
-    assert main(["compare", str(tmp_path / "a"), str(tmp_path / "b")]) == 3
-    assert "6 runs are left out" in capsys.readouterr().err
-
-
-def test_an_old_history_file_keeps_its_runs_apart_and_loses_its_duplicates(tmp_path):
+def test_a_history_of_another_version_is_refused_and_left_alone(tmp_path):
     path = tmp_path / history.NAME
     with history.opened(path) as db:
-        for number in (1, 2):
-            history.record_run(db, make_run(tmp_path, number))
-        db.executescript("DROP TABLE build; DROP TABLE settings; DROP TABLE accepted")
-        db.execute("ALTER TABLE run DROP COLUMN name")
-        db.execute("ALTER TABLE run DROP COLUMN has_old_definition")
-        db.execute(
-            "UPDATE run SET (folder, begun) = (SELECT '/copy' || folder, begun FROM run WHERE id = 1) WHERE id = 2"
-        )
+        history.record_run(db, make_run(tmp_path, 1))
+        db.execute("PRAGMA user_version = 0")
     content = path.read_bytes()
-    assert len(history.load(path)) == 1 and path.read_bytes() == content
-    with history.opened(path) as db:
-        history.record_run(db, make_run(tmp_path, 3))
-        assert [run.series.has_old_definition for run in history.runs(db)] == [True, False]
+    with pytest.raises(ValueError, match="another version wrote this history; delete it"):
+        history.load(path)
+    with pytest.raises(sqlite3.Error, match="another version"), history.opened(path):
+        pass
+    assert path.read_bytes() == content
 
 
 def test_versions_form_separate_series_that_can_be_compared(tmp_path):

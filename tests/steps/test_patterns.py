@@ -246,7 +246,7 @@ def test_only_matching_faults_are_healed(context):
     context.faults.inject("network-cut", node="rs-02", networks=("storage",))
     context.faults.heal("network-cut", node="rs-01")
     assert [active.fault.node for active in context.cluster.faults.active] == ["rs-02"]
-    with pytest.raises(ClusterError, match="no fault network-cut is active, so there is nothing to heal"):
+    with pytest.raises(FaultError, match="no fault network-cut is active, so there is nothing to heal"):
         context.faults.heal("network-cut", node="rs-01")
 
 
@@ -273,7 +273,7 @@ def test_switch_on_works_for_any_cause_of_power_off(context, why):
 
 
 def test_switching_on_a_node_that_was_never_off_is_an_error(context):
-    with pytest.raises(ClusterError, match="is active, so there is nothing to heal"):
+    with pytest.raises(FaultError, match="is active, so there is nothing to heal"):
         step_for(context, "the standby is switched on")()
 
 

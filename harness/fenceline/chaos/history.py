@@ -70,7 +70,7 @@ class ChaosHistory:
         """Return the failover times of the episodes on ``topology`` before the ISO time ``before``."""
         rows = self._db.execute(
             "SELECT outage.seconds, finished FROM outage JOIN run ON outage.run = run.id WHERE topology = ? AND "
-            "begun < ? AND scenario LIKE 'chaos:%' AND NOT has_old_definition ORDER BY begun, number",
+            "begun < ? AND scenario LIKE 'chaos:%' ORDER BY begun, number",
             (topology, before),
         )
         return [Duration(seconds, bool(finished)) for seconds, finished in rows]

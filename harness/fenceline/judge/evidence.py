@@ -23,6 +23,7 @@ from fenceline.judge.timeline.intervals import FOREVER, Interval, IntervalSet, S
 from fenceline.judge.timeline.requests import DIRECT, SLOW_NS, client_stalls, requests_of
 from fenceline.judge.timeline.resources import serves_clients, vip_key
 from fenceline.model.event import (
+    AWAITED,
     EpisodeBegin,
     Expectation,
     FailedBootCommand,
@@ -134,6 +135,8 @@ def _judge_faults(history: History, tally: Tally) -> None:
         elif record not in ignored and not record.begin.is_generated:
             detail = f": {record.unconfirmed.reason}" if record.unconfirmed and record.unconfirmed.reason else ""
             reason = f"the fault {record.title}, begun at {history.at(record.begin.t_ns)}, was never confirmed{detail}"
+            if record.begin.fault == AWAITED:
+                reason = f"the scenario could not go on at {history.at(record.begin.t_ns)}{detail}"
             tally.add(Verdict.INVALID, record.begin.t_ns, reason, record.begin)
 
 

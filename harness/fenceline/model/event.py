@@ -34,6 +34,8 @@ POWER_CUT_ACTIONS = frozenset({"off", "cycle", "reset"})
 CLOCK_ERROR = "clock_error_ns"
 #: The source of the events that record the stack's decisions.
 DECISION_SOURCE = "log"
+#: The ``fault`` under which a precondition is logged that did not hold. It is never confirmed.
+AWAITED = "awaited"
 #: The timestamp of an event that ``EventLog.add`` is to stamp.
 NOW = -(2**63)
 #: The class of each kind of event.

@@ -84,8 +84,8 @@ def compare(
 ) -> list[Comparison]:
     """Compare each scenario that both sets ran on the same host, or on any host with ``any_host``.
 
-    Every run with a failover time counts, whatever its verdict, unless it has the old definition of downtime. Of each
-    set, only the runs with its newest package versions count, because a mix of versions represents neither.
+    Every run with a failover time counts, whatever its verdict. Of each set, only the runs with its newest package
+    versions count, because a mix of versions represents neither.
 
     Args:
         before: The figures of each run in the first set.
@@ -121,7 +121,7 @@ def compare(
 def _runs_with_newest_software(all_runs: Iterable[Figures], any_host: bool) -> dict[Series, tuple[list[Figures], int]]:
     """Return, for each scenario, the runs with the same software as its last run and the number of other runs."""
     by_scenario: dict[Series, list[Figures]] = {}
-    for runs in by_series(run for run in all_runs if not run.series.has_old_definition).values():
+    for runs in by_series(all_runs).values():
         key = replace(runs[0].series.without_software, host="") if any_host else runs[0].series.without_software
         by_scenario.setdefault(key, []).extend(runs)
     chosen = {}

@@ -9,7 +9,6 @@ from __future__ import annotations
 
 import hashlib
 import json
-import os
 import re
 import sqlite3
 from collections import defaultdict
@@ -42,12 +41,13 @@ from fenceline.report.stats import Duration, run_failover_time
 NAME = "history.sqlite"
 VIRTUAL = "virtual"  # the driver whose times do not depend on the host
 _MAX_SECONDS = 1e10  # a larger duration comes from a damaged file
+_VERSION = 1  # of the schema
 _SCHEMA = """
 CREATE TABLE IF NOT EXISTS run (
     id INTEGER PRIMARY KEY, folder TEXT NOT NULL UNIQUE, begun TEXT NOT NULL, scenario TEXT NOT NULL,
     origin TEXT NOT NULL, topology TEXT NOT NULL, topology_key TEXT NOT NULL, driver TEXT NOT NULL, host TEXT NOT NULL,
     kernel TEXT NOT NULL, versions TEXT NOT NULL, seed INTEGER, verdict TEXT NOT NULL, reason TEXT NOT NULL,
-    outage REAL NOT NULL, plus_minus REAL NOT NULL, seconds REAL NOT NULL);
+    outage REAL NOT NULL, plus_minus REAL NOT NULL, seconds REAL NOT NULL, name TEXT NOT NULL);
 CREATE TABLE IF NOT EXISTS outage (
     run INTEGER NOT NULL REFERENCES run(id) ON DELETE CASCADE, number INTEGER NOT NULL, service TEXT NOT NULL,
     seconds REAL NOT NULL, plus_minus REAL NOT NULL, finished INTEGER NOT NULL, phases TEXT NOT NULL,
@@ -67,7 +67,6 @@ CREATE INDEX IF NOT EXISTS run_key ON run (topology, scenario, driver, begun);
 class Series:
     """A group of comparable runs. ``software`` is a short name for the kernel and package versions in the guests.
 
-    With ``has_old_definition``, the figures are from before downtime included writes and degraded periods.
     ``feature`` is the scenario's file, but only if another file has the same title: see ``separate_namesakes``.
     """
 
@@ -76,7 +75,6 @@ class Series:
     driver: str
     host: str = ""
     software: str = ""
-    has_old_definition: bool = False
     feature: str = ""
 
     @property
@@ -108,8 +106,7 @@ class Series:
     def where(self) -> str:
         """The feature, the topology, the driver and the host, as text."""
         driver = "virtual time" if self.is_virtual else self.driver
-        where = ", ".join(filter(None, (self.feature, self.topology, driver, self.host)))
-        return where + (", old definition of downtime" if self.has_old_definition else "")
+        return ", ".join(filter(None, (self.feature, self.topology, driver, self.host)))
 
     def __str__(self) -> str:
         return f"{self.scenario} ({self.where})"
@@ -233,18 +230,16 @@ def opened(path: Path | str) -> Iterator[sqlite3.Connection]:
 
 
 def _prepare(db: sqlite3.Connection) -> None:
-    """Create the tables, and add the columns that older files lack. Those files may list a run once for each copy."""
+    """Create the tables, unless the file has those of another version."""
     db.execute("PRAGMA foreign_keys = ON")
+    version, tables = db.execute(
+        "SELECT user_version, (SELECT count(*) FROM sqlite_master) FROM pragma_user_version"
+    ).fetchone()
+    if not tables:
+        db.execute(f"PRAGMA user_version = {_VERSION}")
+    elif version != _VERSION:
+        raise sqlite3.DatabaseError("another version wrote this history; delete it, and `fenceline report` rebuilds it")
     db.executescript(_SCHEMA)
-    with db:
-        db.execute("BEGIN IMMEDIATE")  # several workers may open the file at once
-        if db.execute("SELECT 1 FROM pragma_table_info('run') WHERE name = 'name'").fetchone():
-            return
-        db.execute("ALTER TABLE run ADD COLUMN name TEXT NOT NULL DEFAULT ''")
-        db.execute("ALTER TABLE run ADD COLUMN has_old_definition INTEGER NOT NULL DEFAULT 1")
-        db.create_function("basename", 1, os.path.basename)
-        db.execute("UPDATE run SET name = basename(folder)")
-        db.execute("DELETE FROM run WHERE id NOT IN (SELECT max(id) FROM run GROUP BY name, begun, host)")
 
 
 def topology_series_key(content: bytes) -> str:
@@ -270,7 +265,7 @@ def record_run(db: sqlite3.Connection, folder: Path | str, build: Mapping[str, s
         else:
             verdict = _checked_verdict(folder, info.get("verdict_sha256"))
         topology = read_run_file(folder, "topology.yaml")
-        name, has_old_definition = original_name(folder), "incidents" not in verdict
+        name = original_name(folder)
         incidents = [
             (
                 number,
@@ -278,7 +273,7 @@ def record_run(db: sqlite3.Connection, folder: Path | str, build: Mapping[str, s
                 incident["end_ns"] is not None,
                 json.dumps([_timing(phase, "name") for phase in incident["phases"]], ensure_ascii=False),
             )
-            for number, incident in enumerate(verdict["outages" if has_old_definition else "incidents"])
+            for number, incident in enumerate(verdict["incidents"])
             if _is_failover(incident, verdict["verdict"])
         ]
         timings = (incident[1:4] for incident in incidents)
@@ -302,7 +297,6 @@ def record_run(db: sqlite3.Connection, folder: Path | str, build: Mapping[str, s
             plus_minus,
             _seconds(verdict["figures"]["seconds"]),
             name,
-            has_old_definition,
         )
         build_row = info.get("build", ""), info.get("build_number", ""), "known_bad" in info.get("tags", ())
         # Raise now, before anything is deleted, if SQLite cannot store one of the values.
@@ -467,7 +461,6 @@ def _figures(
             row["driver"],
             "" if row["driver"] == VIRTUAL else row["host"],  # virtual time is the same on every host
             names.of(versions),
-            bool(row["has_old_definition"]),
         ),
         begun=row["begun"],
         folder=row["folder"],

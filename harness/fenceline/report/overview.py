@@ -239,7 +239,7 @@ def overview(runs: Sequence[Figures], only: Iterable[Path | str] | None = None) 
     namesakes = Counter(series.test for series in grouped)
     rows = []
     for series, own in grouped.items():
-        is_plain = namesakes[series.test] == 1 and not (series.has_old_definition or series.is_scaled)
+        is_plain = namesakes[series.test] == 1 and not series.is_scaled
         where = ", ".join(filter(None, (series.feature, series.topology))) if is_plain else series.where
         row = _row(series, where, own, builds)
         rows.append(replace(row, is_current=only is not None or row.latest.build >= latest))

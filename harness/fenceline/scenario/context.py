@@ -14,7 +14,7 @@ from fenceline.core.errors import ClusterError, ClusterSilent, FaultError, Fence
 from fenceline.judge.invariants.cluster_answers import status_timeout_s
 from fenceline.judge.pending import pending_interruptions
 from fenceline.machines.protocol import ForksMachines
-from fenceline.model.event import Event, FaultBegin, FaultUnconfirmed, Ready, Recovery, events_of
+from fenceline.model.event import AWAITED, Event, FaultBegin, FaultUnconfirmed, Ready, Recovery, events_of
 from fenceline.model.load import load_with_overrides, stable_name
 from fenceline.model.topology import Topology
 from fenceline.model.verdict import Judgement
@@ -342,7 +342,7 @@ class ScenarioContext:
         self.run.log.add(
             FaultBegin(
                 id=name,
-                fault="awaited",
+                fault=AWAITED,
                 targets=[],
                 params={"what": what},
             )

@@ -6,7 +6,7 @@ from collections.abc import Mapping, Sequence
 from contextlib import suppress
 from typing import Any
 
-from fenceline.core.errors import ClusterError, Timeout
+from fenceline.core.errors import ClusterError, FaultError, Timeout
 from fenceline.faults import FAULTS, ActiveFault, duration_of, make_fault
 from fenceline.judge.timeline.history import History
 from fenceline.judge.timeline.impairment import impact_at
@@ -41,7 +41,7 @@ class ScenarioFaults:
         """Heal the active faults that are called ``name`` and have these ``parameters``.
 
         Raises:
-            ClusterError: If there is none.
+            FaultError: If there is none.
         """
         self.heal_any([(name, parameters)])
 
@@ -51,7 +51,7 @@ class ScenarioFaults:
         If none matches, let the fault's class undo a matching condition that it did not inject (``heal_untracked``).
 
         Raises:
-            ClusterError: If there is nothing to heal.
+            FaultError: If there is nothing to heal.
         """
         cluster = self._context.cluster
         chosen = [
@@ -64,7 +64,7 @@ class ScenarioFaults:
             (heal_untracked := getattr(FAULTS[name], "heal_untracked", None)) and heal_untracked(cluster, **parameters)
             for name, parameters in wanted
         ):
-            raise ClusterError(
+            raise FaultError(
                 f"no fault {' or '.join(name for name, _ in wanted)} is active, so there is nothing to heal"
             )
         for active in chosen:

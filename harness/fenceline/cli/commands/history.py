@@ -113,8 +113,6 @@ def compare(args: argparse.Namespace) -> int:
         except (OSError, ValueError) as error:
             raise NoHistoryError(f"{source}: {getattr(error, 'strerror', None) or error}") from error
     before, after = sides
-    if outdated := sum(run.series.has_old_definition for run in before + after):
-        log_progress(f"{outdated} runs are left out, because their downtime ignores writes: run their scenarios again")
     comparisons = [
         comparison
         for comparison in compare_figures(before, after, any_host=args.any_host)
