@@ -46,3 +46,10 @@ def test_a_fault_that_is_injected_meanwhile_moves_no_deadline(context):
     context.run.log.record("test", None, "it")
     assert context.since_fault.expect_event(it, 30, "it").kind == "it"
     assert context.since_fault.begin_ns == context.moments.last_fault_ns
+
+
+def test_a_condition_that_is_first_checked_late_names_the_whole_time(context):
+    context.moments.mark_fault()
+    context.clock.sleep(9)
+    with pytest.raises(DeadlineMissed, match="waited 5 s for the moon"):
+        context.since_fault.expect_condition(lambda: False, 5, "the moon")

@@ -103,8 +103,9 @@ class TimedAssertions:
         first_check_s = self._elapsed_s()
         try:
             self._cluster.poll(is_true, max(0.0, within - first_check_s), what, DeadlineMissed)
-        except DeadlineMissed as error:
-            raise self._timeout_error(str(error), within, self._condition_waiter(is_true, what)) from None
+        except DeadlineMissed:  # its message has only what was left of the time
+            message = f"waited {within:g} s for {what}"
+            raise self._timeout_error(message, within, self._condition_waiter(is_true, what)) from None
         return self._check_deadline(first_check_s, within, what)
 
     def expect_violation(self, invariant: str, within: float, check: Callable[[], CheckResult]) -> None:
@@ -124,10 +125,11 @@ class TimedAssertions:
         try:
             # back off: each poll judges the whole log, and ten per second would use more CPU than the cluster
             self._cluster.poll(is_violated, max(0.0, within - self._elapsed_s()), what, DeadlineMissed, backoff=0.2)
-        except DeadlineMissed as error:
+        except DeadlineMissed:
+            message = f"waited {within:g} s for {what}"
             if results[0].verdict is Verdict.UNKNOWN:
-                raise Undecided(f"{error}; the check is undecided: {results[0].reason}") from None
-            raise self._timeout_error(str(error), within, self._condition_waiter(is_violated, what)) from None
+                raise Undecided(f"{message}; the check is undecided: {results[0].reason}") from None
+            raise self._timeout_error(message, within, self._condition_waiter(is_violated, what)) from None
         at_ns = results[0].at_ns
         if at_ns is None:
             raise TypeError(f"the violation of {invariant!r} has no time")
