@@ -16,12 +16,13 @@ Feature: Redis Sentinel
     Then the second replica is promoted within 30 seconds
     And the primary follows as a replica within 45 seconds
 
-  # systemd restarts the master long before down-after-milliseconds has passed.
+  # systemd restarts the master long before down-after-milliseconds has passed. With Redis's default delay before a full
+  # synchronisation, it then refuses writes for 5 s. Without that, writes can refill the keys before anyone reads them.
   @known_bad
   Scenario: A master without persistence restarts unnoticed and empties its replicas
     Given the topology "redis-sentinel" is up and "redis" is answering, with
       """
-      stack: {persistence: "off"}
+      stack: {persistence: "off", redis: {repl-diskless-sync-delay: 5}}
       mistakes: [no-persistence]
       services: {redis: {guarantees: {node_reads: {monotonic: true}}}}
       """
