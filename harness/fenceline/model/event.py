@@ -34,7 +34,7 @@ POWER_CUT_ACTIONS = frozenset({"off", "cycle", "reset"})
 CLOCK_ERROR = "clock_error_ns"
 #: The source of the events that record the stack's decisions.
 DECISION_SOURCE = "log"
-#: The ``fault`` under which a precondition is logged that did not hold. It is never confirmed.
+#: A failed precondition is logged as an unconfirmed fault with this name.
 AWAITED = "awaited"
 #: The timestamp of an event that ``EventLog.add`` is to stamp.
 NOW = -(2**63)

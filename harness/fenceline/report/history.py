@@ -137,8 +137,8 @@ class Figures:
     ``phases`` holds (name, seconds) for that incident. ``failover`` is the result of ``run_failover_time``. ``begun``
     is the run's start time, and ``versions`` maps packages to versions. ``budget`` is the failover budget of that
     incident's service, in seconds, if it was recorded. ``incidents`` are sorted shortest first.
-    ``build`` and ``build_number`` are from ``build_facts``, and ``settings`` from ``flat_settings``; older histories
-    lack them. ``is_accepted`` marks the first run of a regression that the user has accepted. ``feature`` is the
+    ``build`` and ``build_number`` are from ``build_facts``, and ``settings`` from ``flat_settings``.
+    ``is_accepted`` marks the first run of a regression that the user has accepted. ``feature`` is the
     file of the scenario, if it has one. ``gate_verdict`` is that of a percentile gate whose last run this is.
     """
 
@@ -230,7 +230,7 @@ def opened(path: Path | str) -> Iterator[sqlite3.Connection]:
 
 
 def _prepare(db: sqlite3.Connection) -> None:
-    """Create the tables, unless the file has those of another version."""
+    """Create the missing tables. Raise sqlite3.DatabaseError if the file has another schema version."""
     db.execute("PRAGMA foreign_keys = ON")
     version, tables = db.execute(
         "SELECT user_version, (SELECT count(*) FROM sqlite_master) FROM pragma_user_version"
@@ -453,7 +453,7 @@ def _figures(
 ) -> Figures:
     versions = json.loads(row["versions"])
     kind, feature = RunKind.SEEDED_DEFECT if row["is_seeded"] else RunKind.SCENARIO, _feature_of(row["origin"])
-    is_chaos = row["scenario"].startswith("chaos:") and not feature  # older histories have only this mark
+    is_chaos = row["scenario"].startswith("chaos:") and not feature
     return Figures(
         series=Series(
             row["topology"],

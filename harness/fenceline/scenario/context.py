@@ -63,7 +63,7 @@ class ScenarioContext:
         self._roles: dict[str, str] = {}
         self._service = ""
         self.is_finished = False
-        self._errors: list[BaseException] = []  # those that the judge was told of
+        self._errors: list[BaseException] = []  # already recorded for the judge
         #: What the Given step asked for: the topology's short name or absolute path, and the changes to it.
         self.given: tuple[str, dict[str, Any] | None] = "", None
         self.moments = ReferenceTimes(run.log)

@@ -32,7 +32,7 @@ def is_failed_check(error: BaseException | None) -> bool:
     frames = [frame for frame, _ in traceback.walk_tb(error.__traceback__)]
     if any(_package(frame) == "pytest_timeout" for frame in frames[-3:]):  # it calls pytest.fail
         return False
-    # A library's assertion counts for whoever called the library.
+    # An assertion in a library is attributed to the library's caller.
     for frame in reversed(frames):
         if _package(frame) == "fenceline" and not frame.f_locals.get("__tracebackhide__"):
             return False
