@@ -75,6 +75,8 @@ def test_a_move_to_a_less_preferred_node_is_not_blamed_on_a_missing_failback():
     assert "its failover domain does not prefer it to host-02" in judged("kvm-machines-chaos-everything-516ef3").reason
 
 
-@pytest.mark.xfail(strict=True, reason="the harness's own power-on ends the fencing, which refutes the exemption")
 def test_a_takeover_may_wait_while_the_fence_device_cannot_complete_a_reboot():
-    assert judged("podman-iscsi-chaos-everything-32846f").verdict is not Verdict.FAIL
+    judgement = judged("podman-iscsi-chaos-everything-32846f")
+    assert judgement.verdict is Verdict.PASS
+    # The takeover after the fencing, which was reported at 167.2 s, is not exempt.
+    assert max(use.end_ns for _, use in judgement.exemptions) / 1e9 == pytest.approx(167.2, abs=0.1)

@@ -9,7 +9,7 @@ from itertools import takewhile
 from fenceline.core.clock import SECOND
 from fenceline.judge.exemptions.registry import Exemption, exempt_times
 from fenceline.judge.timeline.history import History, first, first_ns, once_per_run
-from fenceline.judge.timeline.intervals import IntervalSet, Span, to_ns
+from fenceline.judge.timeline.intervals import FOREVER, IntervalSet, Span, to_ns
 from fenceline.judge.timeline.membership import member_losses
 from fenceline.judge.timeline.observed_impact import Situation, situations
 from fenceline.judge.timeline.operations import fencing_attempts
@@ -135,9 +135,9 @@ def _refuted(history: History, outage: Outage, uses: list[ExemptionUse]) -> list
 
 
 def _once_needed(history: History, situation: Situation, uses: list[ExemptionUse]) -> list[ExemptionUse]:
-    """Return ``uses`` without the time before the cluster tried the fencing that was impossible.
+    """Return ``uses`` from when the cluster tried the fencing that was impossible, until it reported success.
 
-    Until then it was waiting for its own timeouts and fencing delay, and a working device would not have helped.
+    Before that it was waiting for its own timeouts and fencing delay, and a working device would not have helped.
     """
     if not uses or uses[0].name != CANNOT_FENCE.name:
         return uses
@@ -145,7 +145,19 @@ def _once_needed(history: History, situation: Situation, uses: list[ExemptionUse
     wanted = {wish.target for wish in history.of(Unclean)} & legitimate_victims(history.topology, situation.impact)
     attempts = (attempt for node in wanted for attempt in fencing_attempts(history, node) & [since])
     tried_ns = min((attempt.start_ns for attempt in attempts), default=since.start_ns)
-    return [replace(use, start_ns=tried_ns) for use in uses if tried_ns < use.end_ns]
+    done_ns = max((_considered_fenced_ns(history, node, situation.span) for node in wanted), default=FOREVER)
+    clipped = (replace(use, start_ns=tried_ns, end_ns=min(use.end_ns, done_ns)) for use in uses)
+    return [use for use in clipped if use.start_ns < use.end_ns]
+
+
+def _considered_fenced_ns(history: History, node: str, span: Span) -> int:
+    """Return when the last fencing of ``node`` that was wanted by the end of ``span`` was reported done, or FOREVER.
+
+    Only this report shows the fencing of a node that was off already.
+    """
+    wishes = (wish.t_ns for wish in history.of(Unclean, during=Span(end_ns=span.end_ns)) if wish.target == node)
+    claims = history.of(ConsideredFenced, during=Span(max(wishes, default=span.start_ns)))
+    return first_ns(claim for claim in claims if claim.target == node)
 
 
 def _after_reaction(history: History, outage: Outage, now: Situation, uses: list[ExemptionUse]) -> list[ExemptionUse]:
