@@ -411,6 +411,12 @@ def test_the_return_of_the_address_to_the_true_primary_is_no_failback():
     assert {result.check: result.verdict for result in results}["moved only for cause"] is not FAIL
 
 
-@pytest.mark.xfail(strict=True, raises=AssertionError, reason="stonith_admin --register-level bypasses the CIB")
 def test_a_broken_level_that_only_the_fencer_knows_is_no_recovery():
-    assert judged("web-remote-level2").verdict is not PASS
+    assert judged("web-remote-level2").verdict is UNKNOWN
+
+
+@pytest.mark.parametrize(("target", "verdict"), [(A, PASS), (B, UNKNOWN)])
+def test_a_fencing_of_its_target_proves_a_level_that_only_the_fencer_knows(target, verdict):
+    log = green().add(1, "scenario", B, "command", command=f"stonith_admin -r {target} -i 1 -v pdu", status=0)
+    log.add(20, "guest", B, "fenced", target=A)
+    assert closed(log).check("recovery").verdict is verdict

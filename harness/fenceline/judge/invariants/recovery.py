@@ -5,6 +5,8 @@ At the end of a scenario the harness heals all faults, waits for a healthy clust
 
 from __future__ import annotations
 
+import re
+
 from fenceline.judge.check_results import Tally
 from fenceline.judge.registry import invariant
 from fenceline.judge.timeline.fault_records import fault_records
@@ -14,6 +16,8 @@ from fenceline.judge.timeline.intervals import Span
 from fenceline.judge.timeline.scsi_reservations import locked_out_nodes
 from fenceline.model.cluster_status import classified_problems
 from fenceline.model.event import (
+    CommandRun,
+    ConsideredFenced,
     Expectation,
     FaultBegin,
     HealthCheck,
@@ -25,6 +29,9 @@ from fenceline.model.event import (
     is_fencing,
 )
 from fenceline.model.verdict import CheckResult, Harm, Verdict
+
+#: Such a level exists only in the fencer's memory, and stonith_admin(8) has no option that lists it.
+_LEVEL_OUTSIDE_CIB = re.compile(r"""stonith_admin\b[^;&|]*\s(?:--register-level[= ]|-r)\s*['"]?(?P<target>[^\s'"]+)""")
 
 
 @invariant(
@@ -39,7 +46,8 @@ from fenceline.model.verdict import CheckResult, Harm, Verdict
         "a service could no longer fail over, "
         "replicas differ, or the configuration differs between nodes. The result is UNKNOWN if a fault could not be "
         "healed, an outage lasted until Fenceline did an administrator's work, "
-        "a member was still locked out of its disks, or the stack could not say whether services can fail over."
+        "a member was still locked out of its disks, or the stack could not say whether services can fail over and "
+        "nodes can be fenced."
     ),
 )
 def cluster_recovers(history: History) -> CheckResult:
@@ -115,6 +123,12 @@ def _judge_recovered(history: History, tally: Tally, check: Recovery) -> None:
         if health.failover_doubt:
             reason = f"it is unknown whether the services can fail over as at the start: {health.failover_doubt}"
             tally.add(Verdict.UNKNOWN, check.t_ns, reason, health)
+    for command in history.of(CommandRun):
+        if level := _LEVEL_OUTSIDE_CIB.search(command.command):
+            fencings = history.of(ConsideredFenced, during=Span(command.t_ns))
+            if level["target"] not in {fencing.target for fencing in fencings}:
+                reason = f"a fencing level of {level['target']} is not in the CIB, and no fencing showed that it works"
+                tally.add(Verdict.UNKNOWN, check.t_ns, reason, command)
     afterwards = Span(check.t_ns + 1, history.end_ns)
     afterwards &= Span(end_ns=first_ns(history.of(FaultBegin, during=afterwards)))
     stops = (event for event in events if isinstance(event, PoweredOff) or is_fencing(event))
