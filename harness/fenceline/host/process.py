@@ -114,19 +114,28 @@ def spare_cpus(allowed_cpus: set[int]) -> list[int]:
     ]
 
 
-def _pinned_counts(allowed_cpus: set[int]) -> dict[int, int]:
-    """Return the number of pinned processes on each of ``allowed_cpus``."""
-    counts = dict.fromkeys(sorted(allowed_cpus), 0)
+def _pinned_counts(allowed_cpus: set[int]) -> dict[int, float]:
+    """Return the number of pinned processes on each of ``allowed_cpus``.
+
+    The machines that a simulation has put on a spare CPU count as half a process together: they often wait for it.
+    """
+    counts, borrowers = dict.fromkeys(sorted(allowed_cpus), 0.0), set()
     for pid in map(int, filter(str.isdigit, os.listdir("/proc"))):
         with contextlib.suppress(OSError):  # the process has exited
             affinity = os.sched_getaffinity(pid)
             is_pinned = len(affinity) == 1 and affinity <= allowed_cpus
             if not is_pinned or os.getpgid(pid) == 0:  # group 0: a kernel thread
                 continue
-            is_inherited = os.sched_getaffinity(parent(pid)) == affinity
+            parent_affinity = os.sched_getaffinity(parent(pid))
             # Skip zombies: a stopped User-Mode Linux machine leaves about a hundred of them to init for 2 s.
-            if not is_inherited and start_time(pid) is not None:
+            if parent_affinity == affinity or start_time(pid) is None:
+                continue
+            if len(parent_affinity) == 1:
+                borrowers.add((parent(pid), min(affinity)))
+            else:
                 counts[min(affinity)] += 1
+    for _, cpu in borrowers:
+        counts[cpu] += 0.5
     return counts
 
 

@@ -380,6 +380,19 @@ def test_simulations_that_begin_together_do_not_share_a_cpu():
             child.communicate("end\n", timeout=60)
 
 
+def test_the_machines_on_a_spare_cpu_do_not_drive_other_simulations_onto_the_busy_one(monkeypatch):
+    """Regression: beside sixteen nodes, a second simulation shared the first CPU, and took ten times as long."""
+    affinities = {1: {0, 1}, 10: {0}} | {pid: {1} for pid in range(11, 19)}
+    with monkeypatch.context() as patch:
+        patch.setattr(os, "listdir", lambda _: list(map(str, affinities)))
+        patch.setattr(os, "sched_getaffinity", affinities.get)
+        patch.setattr(os, "getpgid", lambda pid: 10)
+        patch.setattr(process, "parent", lambda pid: 1 if pid == 10 else 10)
+        patch.setattr(process, "start_time", lambda pid: 1)
+        counts = process._pinned_counts({0, 1})
+    assert 0 < counts[1] < counts[0]
+
+
 def test_a_missing_kernel_says_how_to_build_it(monkeypatch, tmp_path):
     monkeypatch.setenv("FENCELINE_CACHE", str(tmp_path))
     with pytest.raises(HostError, match="fenceline kernel build"):
