@@ -172,7 +172,8 @@ class Machine(PowerSwitchable, Protocol):
     def tear_writes(self, survival_probability: float) -> None:
         """Cut the power so that each cached sector reaches its disk with ``survival_probability``. Virtual time only.
 
-        The driver's listener gets a disk.torn event with the numbers of written and lost sectors.
+        It waits up to a second for a cache to hold something. The driver's listener gets a disk.torn event with the
+        numbers of written and lost sectors.
         """
 
     def link(self, network: str) -> Link: ...

@@ -8,7 +8,8 @@ from pathlib import Path
 from typing import TYPE_CHECKING, cast
 
 from fenceline.core.clock import SECOND
-from fenceline.core.errors import FencelineError, MachineError
+from fenceline.core.errors import FencelineError, MachineError, Timeout
+from fenceline.core.wait import poll_until
 from fenceline.guest.seed import SeedDisk
 from fenceline.host import process
 from fenceline.machines.base import MachineBase
@@ -33,6 +34,7 @@ if TYPE_CHECKING:
 _SYSTEM_DISKS = 2  # the root disk and the seed disk, which holds the node's configuration
 _PANIC_TIMEOUT_S = 10.0
 _WATCHDOG_POLL_NS = 500_000_000  # between checks of the console for the watchdog's message
+_WRITE_TIMEOUT_S, _WRITE_POLL_S = 1.0, 0.0002  # an application that syncs each write leaves a cache dirty only briefly
 _MAX_PHASE_S = 1.0  # the longest wait after a new seed
 _MAX_SKEW_S = 0.2  # the largest extra start delay of a machine; the random seed decides the actual value
 
@@ -202,6 +204,11 @@ class VirtualMachine(MachineBase):
             self.emit("disk.torn", self._clock.now_ns(), lost=lost, written=kept)
 
     def tear_writes(self, survival_probability: float) -> None:
+        def is_writing() -> bool:
+            return self._kernel.client is None or any(disk.medium.is_dirty for disk in self._kernel.disks())
+
+        with contextlib.suppress(Timeout):  # the event then shows that nothing was torn
+            poll_until(self._clock, is_writing, _WRITE_TIMEOUT_S, "a write", interval_s=_WRITE_POLL_S)
         with self.lock:
             self._require_power()
             self._survival_probability = survival_probability

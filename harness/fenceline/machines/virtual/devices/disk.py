@@ -54,6 +54,11 @@ class Medium:
         while self._cached > CACHE_BYTES:
             self._cached -= len(self._undo_log.popleft()[1])
 
+    @property
+    def is_dirty(self) -> bool:
+        """Whether the cache holds unflushed writes."""
+        return bool(self._undo_log)
+
     def flush(self) -> None:
         """Make all writes durable."""
         self._undo_log.clear()
