@@ -226,7 +226,8 @@ class PacemakerDiagnosis(Diagnosis):
                 event
                 for span, event in self._service.operations
                 if (event.resource, event.on) == (resource, held.node)
-                if event.action in ("start", "stop") and boot_ns <= span.start_ns <= failure.end_ns
+                if event.action in ("start", "stop")
+                if boot_ns <= span.start_ns <= max(failure.end_ns, held.span.start_ns)
             ]
             is_stopped = actions and actions[-1].action == "stop" and has_succeeded(actions[-1])
             if is_stopped and actions[-1].t_ns in held.span:
