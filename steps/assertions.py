@@ -248,7 +248,8 @@ def _was_absent(context: ScenarioContext, node: str) -> bool:
 @then(phrase(r"the cluster has recovered within <seconds>"))
 @detects(Harm.NO_RECOVERY)
 def has_recovered(context: ScenarioContext, seconds: str) -> None:
-    Scenario(context).expect_recovery(within_s=float(seconds))
+    # Not ``expect_recovery``, which is a Then step: as a When step, this one does not end the actions.
+    context.since_fault.expect_healthy(float(seconds))
 
 
 @then(phrase(r"the outage of <service> was at most <seconds>"))

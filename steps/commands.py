@@ -9,8 +9,7 @@ from __future__ import annotations
 import contextlib
 import re
 
-from fenceline.api.commands import expect_no_problem, outcome_text, query
-from fenceline.api.scenario import Scenario
+from fenceline.api.commands import expect_no_problem, outcome_text, query, run_as_administrator
 from fenceline.api.step_patterns import given, optional_seconds, phrase, then, then_now_or_within, when
 from fenceline.cluster.log_markers import prove_logs
 from fenceline.core.errors import CheckFailed, ClusterError, Timeout, Undecided
@@ -27,7 +26,7 @@ _DROPPED = r"\[fenceline: \d+ lines dropped\]"
 @given(phrase(f"the command {COMMAND} is run on <node>"))
 @when(phrase(f"the command {COMMAND} is run on <node>"))
 def run_command(context: ScenarioContext, command: str, node: str) -> None:
-    Scenario(context).run(node, command)
+    run_as_administrator(context, command, node)  # not ``Scenario.run``, which is always a When step
 
 
 @then_now_or_within(f"the command {COMMAND} succeeds on <node>")

@@ -91,11 +91,8 @@ def in_sync(context: ScenarioContext, drbd: str, seconds: str) -> None:
 @needs("DRBD resource {drbd}")
 def split_brain_reported(context: ScenarioContext, drbd: str, seconds: str) -> None:
     # The replicas may have reconnected while the preceding heal was still being confirmed.
-    if any(reports_split_brain(drbd)(event) for event in context.run.log.events()):
-        return
-    context.since_fault.expect_event(
-        reports_split_brain(drbd), float(seconds), f"DRBD reporting a split brain of {drbd}"
-    )
+    what, since_ns = f"DRBD reporting a split brain of {drbd}", context.moments.round_start_ns
+    context.since_fault.expect_event(reports_split_brain(drbd), float(seconds), what, since_ns)
 
 
 @then(phrase(rf"<node> becomes primary of {_DRBD} within <seconds>"))

@@ -42,6 +42,8 @@ from fenceline.scenario.names import (
     REPEAT_TAG,
     is_scenario,
     marker_option,
+    marker_options,
+    parameter_markers,
     title_of,
 )
 from fenceline.scenario.options import (
@@ -315,6 +317,8 @@ def _marker_problem(item: pytest.Item) -> str | None:
         return f'{where} needs a topology: add @pytest.mark.{FENCELINE}("TOPOLOGY")'
     if sum(each.name == FENCELINE and bool(each.args) for each in item.own_markers) > 1:
         return f"{where} has several markers with a topology: name all topologies in one"
+    if any(each.kwargs.keys() & {"repeat", "gates"} for each in parameter_markers(item)):
+        return f"{where}: a parameter cannot set `repeat` or `gates`: set them in the test's marker"
     if topologies and not has_fixture:
         return f"{where} would not use its topology: give it the parameter `{FENCELINE}`"
     if unknown := sorted({key for each in item.iter_markers(FENCELINE) for key in each.kwargs} - {*_MARKER_OPTIONS}):
@@ -516,6 +520,7 @@ def fenceline_context(request: pytest.FixtureRequest, fenceline_pool: ClusterPoo
 def scenario_fixture(request: pytest.FixtureRequest, fenceline_context: ScenarioContext) -> Scenario:
     """A healthy cluster of the topology that the test's marker ``fenceline`` names."""
     from fenceline.api.scenario import Scenario
+    from fenceline.model.load import merged
 
     marker = request.node.get_closest_marker(FENCELINE)
     if not (marker and marker.args):  # a step definition has asked for it
@@ -524,8 +529,8 @@ def scenario_fixture(request: pytest.FixtureRequest, fenceline_context: Scenario
 
     def bring_up() -> None:
         with fenceline_context.steps.running("given", f'Given the topology "{topology}" is up'):
-            service, changes = marker_option(request.node, "service"), marker_option(request.node, "changes")
-            fenceline_context.bring_up(topology, service, changes)
+            changes = functools.reduce(merged, filter(None, marker_options(request.node, "changes")), {})
+            fenceline_context.bring_up(topology, marker_option(request.node, "service"), changes or None)
 
     request.node.stash[_SCENARIO] = Scenario(fenceline_context, bring_up)
     return request.node.stash[_SCENARIO]
@@ -697,6 +702,9 @@ def pytest_pyfunc_call(pyfuncitem: pytest.Function) -> Generator[None, object, o
             _conclude(pyfuncitem, error)
         raise
     if _CONTEXT in pyfuncitem.stash:
+        # pytest-check fails a test only in its report, when the verdict has been saved.
+        if (soft_assertions := sys.modules.get("pytest_check")) and soft_assertions.any_failures():
+            pyfuncitem.stash[_CONTEXT].record_error(CheckFailed("a soft assertion of pytest-check failed"))
         _conclude(pyfuncitem, None)
     return result
 

@@ -64,11 +64,14 @@ CASES = {
     "heals_an_inactive_fault": ("fenceline.heal('hang', node='rs-01')", "INVALID"),
     "has_no_limit": ("fenceline.expect_downtime(float('nan'))", "INVALID"),
     "raises_a_group": ("raise ExceptionGroup('soft', [AssertionError('x')])", "FAIL"),
+    "brings_up_again": ("""fenceline.step('Given the topology "web-iscsi" is up and "web" is answering')""", "INVALID"),
+    "asserts_a_failed_command": ("assert Result('false', 1, '', '', 0.0)", "FAIL"),
+    "fails_softly": ("soft_failure(request)", "FAIL"),
     "skips": ("pytest.skip('later')", "UNKNOWN"),
 }
 HEAD = """\
-import contextlib, unittest, pytest
-from fenceline import events, then
+import contextlib, sys, types, unittest, pytest
+from fenceline import Result, events, then
 
 pytestmark = pytest.mark.fenceline("web-iscsi")
 
@@ -79,6 +82,15 @@ def lenient(scenario):
 
 def check(value):
     assert value
+
+def soft_failure(request):
+    sys.modules["pytest_check"] = types.SimpleNamespace(any_failures=lambda: True)
+    request.addfinalizer(lambda: sys.modules.pop("pytest_check"))
+
+@pytest.mark.fenceline("web-iscsi", changes={"boot_time": "7s", "stack": {"token": "2s"}})
+@pytest.mark.parametrize("_", [pytest.param(0, marks=pytest.mark.fenceline(changes={"stack": {"token": "4s"}}))])
+def test_changes_add_up(fenceline, _):
+    assert fenceline._context.given[1] == {"boot_time": "7s", "stack": {"token": "4s"}}
 
 @pytest.fixture
 def prepared(fenceline):
@@ -94,6 +106,7 @@ def test_subtest_asserts(fenceline, subtests):
 VERDICTS = {name: verdict for name, (_, verdict) in CASES.items()} | {
     "fixture_asserts": "FAIL",
     "subtest_asserts": "FAIL",
+    "changes_add_up[0]": "PASS",
 }
 
 
@@ -113,7 +126,7 @@ def verdicts(folder):
 
 @pytest.fixture(scope="module")
 def cases(tmp_path_factory):
-    tests = "".join(f"\ndef test_{name}(fenceline):\n    {body}\n" for name, (body, _) in CASES.items())
+    tests = "".join(f"\ndef test_{name}(fenceline, request):\n    {body}\n" for name, (body, _) in CASES.items())
     folder = tmp_path_factory.mktemp("api")
     return run(folder, HEAD + tests, f"--alluredir={folder / 'allure'}")
 
@@ -130,7 +143,7 @@ def test_pytest_fails_all_but_the_pass_and_the_skip(cases):
 
 def test_allure_shows_the_calls_as_steps(cases):
     results = {
-        re.search(r"test_\w+(?= |$)", each["name"])[0]: each
+        re.search(r"test_\w+(?=[ \[]|$)", each["name"])[0]: each
         for each in map(json.loads, map(type(cases.folder).read_text, cases.folder.glob("allure/*-result.json")))
     }
     assert results["test_trips_fenceline"]["status"] == "broken"

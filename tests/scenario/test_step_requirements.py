@@ -139,6 +139,11 @@ def test_a_healing_without_a_fault_is_reported_at_collection(problems, when, the
     assert expected in reported[0] if expected else reported == []
 
 
+def test_a_second_topology_is_reported_at_collection(problems):
+    (problem,) = problems("web-iscsi", when=f'{CUT}\n    Given the topology "web-iscsi" is up and "web" is answering')
+    assert ".feature:5: a scenario has one cluster" in problem
+
+
 def test_every_possible_active_node_is_considered(problems):
     """The first node is not in that network, but the service may start on the other node."""
     changes = (

@@ -205,6 +205,20 @@ def test_fails_over(context, reply):
     green(failover.fails_over, context, None, B)
 
 
+def test_a_failback_before_the_fault_is_no_failover(context, emit, reply):
+    reply("rs-02")
+    context.clock.sleep(1)
+    context.moments.mark_step_start("when")
+    emit(None, "fault.healed", id=1)
+    reply("rs-01")
+    context.clock.sleep(1)
+    context.moments.mark_fault()
+    emit(None, "fault.begin", id=2, fault="clock-step", targets=[], params={})
+    context.clock.sleep(0.01)
+    reply("rs-01")
+    red(failover.fails_over, context, "web", None, SOON, match="another node than rs-01")
+
+
 def test_a_later_action_gives_a_failover_no_more_time(context, reply):
     reply("rs-01")
     context.clock.sleep(1)

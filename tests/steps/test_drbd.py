@@ -82,6 +82,9 @@ def test_split_brain_is_reported(replicas, report):
     report("drbd.helper", "node1", helper="split-brain", status=None)
     green(drbd.split_brain_reported, replicas, "r0", "5")
     red(invariant_holds("no split brain"), replicas, match="the replicas of r0 had diverged")
+    replicas.clock.sleep(1)
+    replicas.moments.mark_fault()
+    red(drbd.split_brain_reported, replicas, "r0", "0.1")  # this fault has caused none
 
 
 def test_primary_role(replicas, report):

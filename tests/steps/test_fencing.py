@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from fenceline import Scenario
 from fenceline.steps import assertions
 from tests.steps.colours import SOON, A, B, fault_was, green, red
 
@@ -59,16 +60,48 @@ def test_is_fenced(context, emit):
 
 def test_node_without_power_is_fenced_when_its_device_reports_success(context, emit):
     fault_was(context, 1)
-    emit("rs-01", "bmc.done", 0.9, action="status", ok=True)
+    emit("rs-01", "bmc.done", 0.9, action="off", ok=True)
     red(assertions.is_fenced, context, A, "2", match="rs-01 fenced: not within")  # it is on
     emit("rs-01", "power.off", 0.8, why="power_off")
-    emit("rs-01", "bmc.done", 0.7, action="status", ok=False)
-    emit("rs-02", "bmc.done", 0.7, action="status", ok=True)
+    emit("rs-01", "bmc.done", 0.7, action="off", ok=False)
+    emit("rs-01", "bmc.done", 0.7, action="status", ok=True)  # a slow device answers this long before it fences
+    emit("rs-02", "bmc.done", 0.7, action="off", ok=True)
     red(assertions.is_fenced, context, A, "4", match="rs-01 fenced: not within")
     fault_was(context, 1)
-    emit("rs-01", "bmc.done", 0.1, action="status", ok=True)
+    emit("rs-01", "bmc.done", 0.1, action="off", ok=True)
     green(assertions.is_fenced, context, A, "5")
     green(assertions.somebody_fenced, context, "5")
+    red(assertions.is_not_fenced, context, A, SOON, match="rs-01 was fenced")
+
+
+def test_node_without_power_is_fenced_when_the_cluster_reports_success(context, emit):
+    """With the action "off", the agent only asks for the status of such a node."""
+    emit("rs-02", "fenced", target="rs-01")
+    red(assertions.is_fenced, context, A, SOON)  # it is on
+    emit("rs-01", "power.off", why="power_off")
+    context.moments.mark_fault()
+    emit("rs-02", "fenced", target="rs-01")
+    green(assertions.is_fenced, context, A, "5")
+    red(assertions.nobody_fenced, context, match="a node was fenced")
+
+
+def test_the_reports_of_an_awaited_fencing_are_no_second_one(context, emit):
+    emit("rs-01", "power.off", 1, why="fence")
+    context.moments.mark_fault()
+    emit("rs-01", "bmc.done", action="off", ok=True)
+    emit("rs-02", "fenced", target="rs-01")
+    green(assertions.nobody_fenced, context)
+
+
+def test_a_second_round_within_one_step_needs_a_second_fencing(context, emit):
+    scenario = Scenario(context)
+    context.steps.begin("when", "it is done twice")
+    context.moments.mark_fault()
+    emit("rs-01", "power.off", why="fence")
+    scenario.expect_fenced(within_s=1)
+    context.clock.sleep(1)
+    scenario.heal()
+    red(lambda: scenario.expect_fenced(within_s=1))
 
 
 def test_a_fencing_before_the_fault_does_not_count(context, emit):

@@ -316,7 +316,7 @@ def test_a_cluster_that_acknowledges_no_write_is_not_ready(context, monkeypatch)
     def fail(within):
         raise Timeout("no write", within)
 
-    cluster = context.cluster
+    cluster, context._cluster = context.cluster, None
     monkeypatch.setattr(context.pool, "acquire", lambda *_: cluster)
     monkeypatch.setattr(context.run, "note", lambda **_: None)
     monkeypatch.setattr(cluster.append_client, "wait_acknowledged", fail)
@@ -344,6 +344,7 @@ def test_bring_up_changes_the_topology_and_knows_the_roles(context, monkeypatch)
     assert received[0].fencing.delay == {"rs-01": 4.0, "rs-02": 4.0}
     assert received[0].stack.token == 1.0  # other settings are unchanged
     assert [event.kind for event in context.run.log.events()][-1] == "ready"
+    context._cluster = None
     with pytest.raises(ClusterError, match="has no service 'mail'; it has web"):
         preconditions.topology_is_up(context, "web-iscsi", "mail")
 

@@ -61,7 +61,7 @@ def expect_no_problem(context: ScenarioContext, within_s: float | None, what: st
         raise Undecided(f"{what}: {error.message}") from None
 
 
-def run_command(context: ScenarioContext, command: str, node: str) -> Result:
+def run_as_administrator(context: ScenarioContext, command: str, node: str) -> Result:
     """Run a command as a manual action. If it fails, the scenario did not do what it says, and is INVALID."""
     name = context.node(node)
     context.moments.mark_fault()

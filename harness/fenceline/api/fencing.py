@@ -2,60 +2,44 @@
 
 from __future__ import annotations
 
+from collections.abc import Callable
+
 from fenceline.faults.node import lost_power_since
-from fenceline.model.event import (
-    ConsideredFenced,
-    DeviceReply,
-    Event,
-    is_event,
-    is_fencing,
-)
+from fenceline.model.event import ConsideredFenced, DeviceReply, Event, Power, PoweredOff, is_fencing
 from fenceline.scenario.context import ScenarioContext
 
 
-def was_fenced(node: str | None = None):
-    """Return a predicate for events in which ``node``, or any node, is fenced by its BMC, its watchdog or a poison
-    pill.
+def _fences(context: ScenarioContext, node: str | None) -> Callable[[Event], bool]:
+    """Return a predicate for the events that show a fencing of ``node``, or of any node.
+
+    A node that had lost power already loses none. For it, the report of its fence device or of the cluster counts.
     """
-    return lambda event: is_fencing(event) and (node is None or event.node == node)
 
-
-def was_already_off(context: ScenarioContext, node: str):
-    """Return a predicate for events in which a fence device reports success for a node that had already lost power.
-
-    No power is cut in that case, but the cluster regards the node as fenced.
-    """
+    def was_off(name: str, at_ns: int) -> bool:
+        if context.cluster.topology.attached:  # the node may be back before its power cut is known
+            return lost_power_since(context.cluster, name, context.moments.when_steps_start_ns)
+        changes = (event for event in reversed(context.run.log.events()) if isinstance(event, Power))
+        last = next((event for event in changes if event.node == name and event.t_ns <= at_ns), None)
+        return isinstance(last, PoweredOff) and not is_fencing(last)
 
     def matches(event: Event) -> bool:
-        if context.cluster.topology.attached and is_event(ConsideredFenced, target=node)(event):
-            # Nothing observes the fence devices, so the cluster's own log has to do.
-            return lost_power_since(context.cluster, node, context.moments.when_steps_start_ns)
-        if not isinstance(event, DeviceReply) or event.node != node or not event.ok:
-            return False
-        power_events = [
-            earlier.kind
-            for earlier in context.cluster.log.events()
-            if earlier.node == node and earlier.kind in ("power.on", "power.off") and earlier.t_ns <= event.t_ns
-        ]
-        return power_events[-1:] == ["power.off"]
+        if isinstance(event, ConsideredFenced):
+            return node in (None, event.target) and was_off(event.target, event.t_ns)
+        if isinstance(event, DeviceReply):
+            return node in (None, event.node) and event.ok and event.cuts_power and was_off(event.node, event.t_ns)
+        return node in (None, event.node) and is_fencing(event)
 
     return matches
 
 
 def expect_fenced(context: ScenarioContext, node: str | None, within_s: float) -> None:
     """Require that ``node`` is fenced, or else any node, as in a split that either side may win."""
-    candidates = [node] if node else context.cluster.topology.nodes
-    matches = [was_fenced(node), *(was_already_off(context, name) for name in candidates)]
-    context.since_fault.expect_event(
-        lambda event: any(is_match(event) for is_match in matches),
-        within_s,
-        f"{node or 'somebody'} fenced",
-        context.moments.fault_step_start_ns,
-    )
+    what, since_ns = f"{node or 'somebody'} fenced", context.moments.fault_step_start_ns
+    context.since_fault.expect_event(_fences(context, node), within_s, what, since_ns)
 
 
 def expect_not_fenced(context: ScenarioContext, node: str | None, for_s: float | None) -> None:
     """Require that neither the last When steps nor the next ``for_s`` get ``node``, or any node, fenced."""
     if for_s is None:
         context.wait_for_fault_effects()
-    context.since_when_steps.expect_no_event(was_fenced(node), for_s or 0.0, f"{node or 'a node'} was fenced")
+    context.since_when_steps.expect_no_event(_fences(context, node), for_s or 0.0, f"{node or 'a node'} was fenced")

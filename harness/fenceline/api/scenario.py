@@ -41,7 +41,7 @@ def _step(
         def call(self: Scenario, /, *args: P.args, **kwargs: P.kwargs) -> T:
             __tracebackhide__ = True
             if not self._records_steps or self._context.steps.is_running:
-                with self._context.steps.within_step():
+                with self._context.steps.within_step(kind):
                     return method(self, *args, **kwargs)
             context = self._started()
             text = _call_text(method.__name__, args, kwargs)
@@ -152,7 +152,7 @@ class Scenario:
     @_step("when")
     def run(self, node: str, command: str) -> Result:
         """Change something with a shell command, as an administrator. If that fails, the run is INVALID."""
-        return commands.run_command(self._context, command, self._phrase(node))
+        return commands.run_as_administrator(self._context, command, self._phrase(node))
 
     @_step("")
     def query(self, node: str, command: str) -> Result:
@@ -285,12 +285,16 @@ class Scenario:
 
     @_step("then")
     def expect_event(self, cls: type[E], where: Callable[[E], bool] = bool, *, within_s: float) -> E:
-        """Expect an event of a class from `fenceline.events` for which `where` is true, and return it."""
+        """Expect an event of a class from `fenceline.events` for which `where` is true, and return it.
+
+        Events count from the start of the last action.
+        """
 
         def is_wanted(event: Event) -> bool:
             return isinstance(event, cls) and where(event)
 
-        return cast(E, self._context.since_fault.expect_event(is_wanted, within_s, f"the event {cls.__name__}"))
+        what, since_ns = f"the event {cls.__name__}", self._context.moments.fault_step_start_ns
+        return cast(E, self._context.since_fault.expect_event(is_wanted, within_s, what, since_ns))
 
     @_step("then")
     def expect_condition(self, condition: Callable[[], bool], what: str, *, within_s: float) -> None:

@@ -57,7 +57,7 @@ def relocates(context: ScenarioContext, service: str, node: str, within_s: float
     """Assert that ``node`` takes the service over. If it was serving before the fault, the service must leave first."""
     name, since_ns = context.node(node), context.moments.fault_injected_ns
     if _was_serving(context, service, name):
-        start_ns = context.moments.when_steps_start_ns
+        start_ns = context.moments.round_start_ns
         is_good, responder = good_reply(service, start_ns), _responders(context, service)
         left = context.since_fault.expect_event(
             lambda event: is_good(event) and responder(event) not in (None, name),
@@ -79,7 +79,7 @@ def _expect_earlier_takeover_in_time(
     Otherwise any later action, even a harmless command, would give the cluster more time.
     """
     start_ns, events, owner = (
-        context.moments.when_steps_start_ns,
+        context.moments.round_start_ns,
         context.run.log.events(),
         _responders(context, service),
     )
@@ -102,7 +102,7 @@ def _was_serving(context: ScenarioContext, service: str, node: str) -> bool:
     replies = list(filter(good_reply(service, -1), events))
     return all(
         next((is_served(reply) for reply in replies if reply.t_ns <= ns), False)
-        for ns in (fault_ns, context.moments.when_steps_start_ns)
+        for ns in (fault_ns, context.moments.round_start_ns)
     )
 
 
@@ -187,7 +187,7 @@ def only_answered_by(context: ScenarioContext, service: str, name: str, seconds:
 
 def fails_over(context: ScenarioContext, service: str, node: str | None, within_s: float) -> None:
     """Assert that another node than before the fault, ``node`` if given, answers in time."""
-    settings, since_ns = context.cluster.topology.services[service], context.moments.when_steps_start_ns
+    settings, since_ns = context.cluster.topology.services[service], context.moments.round_start_ns
     if settings.active == "all":
         raise Undecided(f'{service} runs on all nodes, so it does not fail over; write: "{service}" answers within')
     owner = responders(context.run.log, settings)

@@ -65,9 +65,10 @@ def _ssh_string(data: bytes) -> bytes:
 
 @dataclass(frozen=True, slots=True)
 class Result:
-    """The result of a command.
+    """The result of a command. It is true if the command succeeded.
 
     Attributes:
+        ok: Whether the exit status is 0.
         status: The exit status, or -1 if the connection was lost.
         out: The standard output.
         err: The standard error.
@@ -84,6 +85,9 @@ class Result:
     def ok(self) -> bool:
         """Whether it exited with 0."""
         return self.status == 0
+
+    def __bool__(self) -> bool:
+        return self.ok
 
     def checked(self, node: str) -> Result:
         """Return this result, or raise CommandFailed, naming ``node``, if the status is not 0."""

@@ -23,6 +23,7 @@ from fenceline.scenario.anchors import Anchors
 from fenceline.scenario.ending import heal_and_recover, reason_to_skip_recovery, settle, wait_for_fault_effects
 from fenceline.scenario.faults import ScenarioFaults
 from fenceline.scenario.interim_judge import InterimJudge
+from fenceline.scenario.names import SECOND_TOPOLOGY
 from fenceline.scenario.pool import ClusterPool
 from fenceline.scenario.reference_times import ReferenceTimes
 from fenceline.scenario.roles import THE_DC, assign_roles, resolve_node
@@ -81,8 +82,10 @@ class ScenarioContext:
         ``service`` defaults to the topology's first.
 
         Raises:
-            FencelineError: If that fails.
+            FencelineError: If that fails, or the scenario has a cluster already.
         """
+        if self._cluster is not None:  # a new cluster would start a new log, and hide what has happened so far
+            raise FaultError(SECOND_TOPOLOGY)
         topology = provisioned(
             lambda: load_with_overrides(name, self._topologies, changes, "the scenario", self._release),
             self.pool.progress.notice,

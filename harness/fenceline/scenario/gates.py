@@ -18,7 +18,7 @@ import pytest
 
 from fenceline.model.verdict import Verdict
 from fenceline.report.stats import Duration, duration_percentile, run_failover_time
-from fenceline.scenario.names import GATE, marker_option
+from fenceline.scenario.names import GATE, marker_options
 from fenceline.scenario.options import option
 from fenceline.scenario.result_output import history_file, reported_failover_times
 from fenceline.scenario.session_summary import RUN_FOLDER
@@ -84,7 +84,8 @@ def _parsed(texts: Iterable[str]) -> list[Gate]:
 def gates_of(node: pytest.Item) -> list[Gate]:
     """Return the gates of a scenario."""
     tagged = (marker.args[0] for marker in node.iter_markers(GATE))
-    return [*tagged, *_parsed(marker_option(node, "gates") or ()), *option_gates(node.config)]
+    own = (gate for texts in marker_options(node, "gates") for gate in _parsed(texts or ()))
+    return [*tagged, *own, *option_gates(node.config)]
 
 
 class GateChecker:

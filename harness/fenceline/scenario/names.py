@@ -16,6 +16,7 @@ GATE = "percentile_gate"
 CONTEXT_FIXTURE = "fenceline_context"
 #: The name of the marker and of the fixture of the Python API. Each scenario of a feature file has the marker too.
 FENCELINE = "fenceline"
+SECOND_TOPOLOGY = "a scenario has one cluster, which is up already: remove one of the two steps, or write two scenarios"
 
 
 def is_scenario(item: Any) -> bool:
@@ -23,9 +24,20 @@ def is_scenario(item: Any) -> bool:
     return bool(item.get_closest_marker(FENCELINE)) or CONTEXT_FIXTURE in getattr(item, "fixturenames", ())
 
 
+def parameter_markers(item: Any) -> list[Any]:
+    """Return the ``fenceline`` markers that ``item`` has from ``pytest.param``."""
+    return [marker for marker in getattr(getattr(item, "callspec", None), "marks", ()) if marker.name == FENCELINE]
+
+
+def marker_options(item: Any, name: str) -> list[Any]:
+    """Return the argument ``name`` of the ``fenceline`` markers of ``item``: module, class, function, parameter."""
+    markers = sorted(reversed([*item.iter_markers(FENCELINE)]), key=parameter_markers(item).__contains__)
+    return [marker.kwargs[name] for marker in markers if name in marker.kwargs]
+
+
 def marker_option(item: Any, name: str) -> Any:
-    """Return the keyword argument ``name`` of the closest ``fenceline`` marker of ``item`` that has it, or None."""
-    return next((marker.kwargs[name] for marker in item.iter_markers(FENCELINE) if name in marker.kwargs), None)
+    """Return the last of ``marker_options``, which is the most specific, or None."""
+    return next(reversed(marker_options(item, name)), None)
 
 
 def title_of(item: Any) -> str:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from fenceline.model.event import FaultBegin, FaultHealed
 from fenceline.observe.log import EventLog
 
 
@@ -64,3 +65,16 @@ class ReferenceTimes:
     def when_steps_start_ns(self) -> int:
         """When the When steps before the current Then step began, or the time of the last fault if that is earlier."""
         return min(self._when_steps_start_ns or self.last_fault_ns, self.last_fault_ns)
+
+    @property
+    def round_start_ns(self) -> int:
+        """Like ``when_steps_start_ns``, without the steps that heal the faults of an earlier round before a new one.
+
+        In a loop, the healing and the next injection follow each other. A failback in between belongs to the healing.
+        """
+        start_ns = self.when_steps_start_ns
+        actions = [event for event in self._log.events() if isinstance(event, FaultBegin | FaultHealed)]
+        actions = [event for event in actions if event.t_ns >= start_ns]
+        if actions and isinstance(actions[0], FaultHealed):
+            return next((event.t_ns for event in actions if isinstance(event, FaultBegin)), start_ns)
+        return start_ns

@@ -87,9 +87,14 @@ class StepLog:
             self._context.record_error(caught)
 
     @contextlib.contextmanager
-    def within_step(self) -> Iterator[None]:
-        """Run the block as part of another step. A failure or a mistake in it counts even if that step catches it."""
+    def within_step(self, kind: str) -> Iterator[None]:
+        """Run the block as part of another step. A failure or a mistake in it counts even if that step catches it.
+
+        Deadlines count as if it were a step of ``kind``, so that one step may inject and expect several times.
+        """
         __tracebackhide__ = True
+        if kind:
+            self._context.moments.mark_step_start(kind)
         try:
             yield
         except (CheckFailed, FaultError, Undecided) as error:
@@ -101,7 +106,7 @@ class StepLog:
         """Record the block as a step, unless it is part of one."""
         __tracebackhide__ = True
         if self.is_running:
-            with self.within_step():
+            with self.within_step(kind):
                 yield
             return
         self.begin(kind, text)

@@ -20,6 +20,7 @@ from fenceline.model.documents import parse_yaml
 from fenceline.model.load import TopologyError, load_with_overrides
 from fenceline.model.topology import Topology
 from fenceline.model.verdict import Harm
+from fenceline.scenario.names import SECOND_TOPOLOGY
 from fenceline.scenario.roles import THE_DC
 from fenceline.scenario.static_context import StaticContext, static_contexts
 from fenceline.stacks.capabilities import missing_capabilities_reason
@@ -243,6 +244,8 @@ def capability_problems(
         rows = [row for table in template.examples for row in table.as_contexts()] or [{}]
         for row in rows:
             steps = template.render(row).steps
+            for step in [step for step in steps if _GIVEN.match(step.name)][1:]:
+                yield f"{path}:{step.line_number}: {SECOND_TOPOLOGY}"
             try:
                 topology = topology_of(steps, project_folders)
             except TopologyError as error:

@@ -10,9 +10,10 @@ from collections.abc import Callable
 from typing import TYPE_CHECKING
 
 from fenceline.core.errors import CheckFailed, ClusterError, FencelineError, Timeout, Undecided
+from fenceline.judge.timeline.history import first_ns
 from fenceline.judge.timeline.host_load import NEGLIGIBLE_S, host_delay_s
 from fenceline.judge.timeline.intervals import Span
-from fenceline.model.event import Event, Request, good_reply
+from fenceline.model.event import Event, FaultBegin, FaultHealed, Request, events_of, good_reply
 from fenceline.model.verdict import CheckResult, Verdict
 from fenceline.observe.log import EventLog
 
@@ -133,6 +134,8 @@ class TimedAssertions:
         at_ns = results[0].at_ns
         if at_ns is None:
             raise TypeError(f"the violation of {invariant!r} has no time")
+        if self._was_in_an_earlier_round(at_ns):
+            raise Undecided(f"{what}: it was violated under earlier faults, and only the first violation is known")
         # an outage starts at the last good reply, before the fault
         elapsed_s = max(0.0, (at_ns - self.begin_ns) / 1e9)
         if elapsed_s > within:
@@ -224,6 +227,12 @@ class TimedAssertions:
         except Timeout:
             return
         raise CheckFailed(f"{what}, {waited:.1f} s after this step began: {_event_text(event)}")
+
+    def _was_in_an_earlier_round(self, at_ns: int) -> bool:
+        """Return whether, after ``at_ns``, a fault was healed and then another one was injected."""
+        later = [event for event in self._log.events() if event.t_ns >= at_ns]
+        healed_ns = first_ns(events_of(FaultHealed, later))
+        return any(fault.t_ns >= healed_ns and not fault.is_manual for fault in events_of(FaultBegin, later))
 
     def _elapsed_s(self) -> float:
         """Return the seconds since ``begin_ns``."""
