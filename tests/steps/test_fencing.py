@@ -74,11 +74,20 @@ def test_node_without_power_is_fenced_when_its_device_reports_success(context, e
     red(assertions.is_not_fenced, context, A, SOON, match="rs-01 was fenced")
 
 
+def test_node_without_power_is_rebooted_by_switching_it_on(context, emit):
+    fault_was(context, 1)
+    emit("rs-01", "power.off", 0.8, why="power_off")
+    emit("rs-01", "bmc.request", 0.5, action="on")
+    emit("rs-01", "power.on", 0.5)
+    emit("rs-01", "bmc.done", 0.4, action="on", ok=True)
+    green(assertions.is_fenced, context, A, "5")
+
+
 def test_node_without_power_is_fenced_when_the_cluster_reports_success(context, emit):
     """With the action "off", the agent only asks for the status of such a node."""
     emit("rs-02", "fenced", target="rs-01")
     red(assertions.is_fenced, context, A, SOON)  # it is on
-    emit("rs-01", "power.off", why="power_off")
+    emit("rs-01", "power.off", 0.1, why="power_off")
     context.moments.mark_fault()
     emit("rs-02", "fenced", target="rs-01")
     green(assertions.is_fenced, context, A, "5")

@@ -5,7 +5,16 @@ from __future__ import annotations
 from collections.abc import Callable
 
 from fenceline.faults.node import lost_power_since
-from fenceline.model.event import ConsideredFenced, DeviceReply, Event, Power, PoweredOff, is_fencing
+from fenceline.model.event import (
+    ConsideredFenced,
+    DeviceReply,
+    DeviceRequest,
+    Event,
+    Power,
+    PoweredOff,
+    is_event,
+    is_fencing,
+)
 from fenceline.scenario.context import ScenarioContext
 
 
@@ -19,14 +28,17 @@ def _fences(context: ScenarioContext, node: str | None) -> Callable[[Event], boo
         if context.cluster.topology.attached:  # the node may be back before its power cut is known
             return lost_power_since(context.cluster, name, context.moments.when_steps_start_ns)
         changes = (event for event in reversed(context.run.log.events()) if isinstance(event, Power))
-        last = next((event for event in changes if event.node == name and event.t_ns <= at_ns), None)
+        last = next((event for event in changes if event.node == name and event.t_ns < at_ns), None)
         return isinstance(last, PoweredOff) and not is_fencing(last)
 
     def matches(event: Event) -> bool:
         if isinstance(event, ConsideredFenced):
             return node in (None, event.target) and was_off(event.target, event.t_ns)
-        if isinstance(event, DeviceReply):
-            return node in (None, event.node) and event.ok and event.cuts_power and was_off(event.node, event.t_ns)
+        if isinstance(event, DeviceReply) and event.ok and (event.cuts_power or event.action == "on"):
+            # To reboot a node that is off, an agent only switches it on. It may be running before the reply.
+            requests = filter(is_event(DeviceRequest, event.node), context.run.log.events())
+            asked_ns = max((request.t_ns for request in requests if request.t_ns <= event.t_ns), default=event.t_ns)
+            return node in (None, event.node) and was_off(event.node, asked_ns)
         return node in (None, event.node) and is_fencing(event)
 
     return matches
