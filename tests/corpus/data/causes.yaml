@@ -96,3 +96,6 @@ outdated-replica:
 no-backup-running:
   names: ["no backup was running"]
   omits: ["advert"]
+takeover-while-joining:  # a defect of Pacemaker, which starts the VIP only after the first violation
+  names: []
+  omits: ["had not started"]
