@@ -8,3 +8,12 @@ features/faults/exemptions.feature::test_the_membership_keeps_changing_while_hea
   Pacemaker's takeover without fencing while a node joins (see defects.md). The scenario meets it with some seeds.
 features/faults/hardware.feature::test_no_record_is_lost_when_a_power_cut_leaves_the_primary_s_cache_half_written: >-
   harness error: the power was cut at an instant when no cache held a write. The fault now waits for one.
+features/known_bad/leftovers.feature::test_a_failed_service_is_not_recovered_if_the_clock_was_set_back_after_its_start: >-
+  harness error: a new guard against violations of an earlier round took this outage for one, because it starts at the
+  last good reply, just before a healing. The guard now applies only to violations before the last When steps.
+features/known_bad/leftovers.feature::test_with_failure_timeout_the_service_recovers_from_a_short_disk_outage: >-
+  scenario error: the verdict was right. The start failed on both nodes, and a failure-timeout of 30 s cannot meet a budget
+  of 30 s. This control now sets 15 s, and keeps its budget.
+features/network/ipv6.feature::test_keepalived_keeps_an_ipv6_address_usable_after_two_masters_have_overlapped: >-
+  scenario error: it expected two masters after a cut cable, but with this seed they overlapped for only 0.2 s, which is a
+  normal VRRP handover. It now partitions the directors.

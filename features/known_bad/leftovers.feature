@@ -38,9 +38,13 @@ Feature: Forgotten changes and values that are too small
     And all faults are healed
     Then the invariant "failover budget" is violated within 120 seconds
 
+  # If the start fails on both nodes, the service is down for the failure-timeout. So that must be below the budget.
   @control @storage
   Scenario: With failure-timeout the service recovers from a short disk outage
-    Given the topology "web-iscsi" is up and "web" is answering
+    Given the topology "web-iscsi" is up and "web" is answering, with
+      """
+      stack: {resource_defaults: {failure-timeout: 15s}}
+      """
     When the iscsi packets on the storage network are dropped
     And 8 seconds pass
     And all faults are healed

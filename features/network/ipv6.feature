@@ -38,8 +38,8 @@ Feature: IPv6 service addresses
       """
     And the invariant "single VIP owner" is expected to be violated
     And the invariant "fence before takeover" is expected to be violated
-    When the service network of the active node is cut
-    Then "web" relocates to the standby within 10 seconds
-    When the service network of the active node is restored
+    When the service network splits into two halves
+    Then the invariant "single VIP owner" is violated within 10 seconds
+    When all faults are healed
     Then the cluster has recovered within 20 seconds
     And duplicate address detection never failed
