@@ -287,4 +287,9 @@ def same_configuration(context: ScenarioContext) -> None:
 def invariant_violated(context: ScenarioContext, invariant: str, seconds: str) -> None:
     if invariant not in INVARIANTS:
         raise CheckFailed(INVARIANTS.unknown_message(invariant))
-    context.since_fault.expect_violation(invariant, float(seconds), lambda: context.judge.check_with_state(invariant))
+    context.since_fault.expect_violation(
+        invariant,
+        float(seconds),
+        lambda: context.judge.check_with_state(invariant),
+        context.moments.when_steps_start_ns,
+    )

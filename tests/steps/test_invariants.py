@@ -109,8 +109,12 @@ def test_invariant_violated(judged):
 def test_a_violation_of_an_earlier_round_does_not_show_another(judged):
     log = BROKEN["single mount"][0]().add(25, "fault", None, "fault.healed", id=1)
     log.add(26, "fault", None, "fault.begin", id=2, fault="clock-step", targets=[], params={})
+    context = judged(log)
+    context.moments.last_fault_ns = logs.ns(26)
     with pytest.raises(Undecided, match="violated under earlier faults"):
-        assertions.invariant_violated(judged(log), "single mount", SOON)
+        assertions.invariant_violated(context, "single mount", SOON)
+    context.moments.last_fault_ns = logs.ns(19.9)  # the same When steps have caused it
+    green(assertions.invariant_violated, context, "single mount", SOON)
 
 
 def test_invariants_of_the_steps_exist():

@@ -109,8 +109,10 @@ class TimedAssertions:
             raise self._timeout_error(message, within, self._condition_waiter(is_true, what)) from None
         return self._check_deadline(first_check_s, within, what)
 
-    def expect_violation(self, invariant: str, within: float, check: Callable[[], CheckResult]) -> None:
+    def expect_violation(self, invariant: str, within: float, check: Callable[[], CheckResult], since_ns: int) -> None:
         """Assert that the log shows a violation of ``invariant`` within ``within`` seconds. ``check`` judges the log.
+
+        A violation before ``since_ns`` does not count if its faults were healed and others were injected.
 
         Raises:
             AssertionError: If there is no violation, or it came later.
@@ -134,7 +136,7 @@ class TimedAssertions:
         at_ns = results[0].at_ns
         if at_ns is None:
             raise TypeError(f"the violation of {invariant!r} has no time")
-        if self._was_in_an_earlier_round(at_ns):
+        if at_ns < since_ns and self._was_in_an_earlier_round(at_ns):
             raise Undecided(f"{what}: it was violated under earlier faults, and only the first violation is known")
         # an outage starts at the last good reply, before the fault
         elapsed_s = max(0.0, (at_ns - self.begin_ns) / 1e9)
