@@ -2,7 +2,7 @@ Feature: Sixteen members
   A large Corosync cluster. These scenarios use virtual time, because a small host cannot run sixteen nodes in real
   time.
 
-  @virtual @fencing
+  @slow @virtual @fencing
   Scenario: The service fails over when the active one of sixteen nodes loses power
     Given the topology "web-16" is up and "web" is answering
     When the power of the active node is cut
@@ -11,7 +11,7 @@ Feature: Sixteen members
     And nothing was taken over before the fencing
     And the surviving partition has quorum
 
-  @virtual @fencing @quorum
+  @slow @virtual @fencing @quorum
   Scenario: In an even split the half with the tie breaker keeps the service
     Given the topology "web-16" is up and "web" is answering
     When the heartbeat network splits into two halves
@@ -20,14 +20,14 @@ Feature: Sixteen members
     And no service ran without quorum
     And the VIP never had two owners
 
-  @virtual
+  @slow @virtual
   Scenario: A rolling restart of one node at a time causes no fencing
     Given the topology "web-16" is up and "web" is answering
     When the cluster software is restarted on one node after the other, recovering within 120 seconds each time
     Then "web" answers within 75 seconds
     And nobody is fenced
 
-  @virtual
+  @slow @virtual
   Scenario: A rolling restart of four nodes at a time causes no fencing
     Given the topology "web-16" is up and "web" is answering
     When the cluster software is restarted on 4 nodes at a time, recovering within 120 seconds each time
