@@ -31,7 +31,7 @@ from tools.reference import seeded_defects
 ROOT = Path(__file__).resolve().parents[1]
 RESULTS, EXPLANATIONS = ROOT / "release/results.jsonl", ROOT / "release/explanations.yaml"
 PAGES, OUTPUT = ROOT / "docs/reference", ROOT / "reports/release"
-#: Fixed before the first run, and used nowhere else. The nth topology's campaign has the seed ``SEED + n``.
+#: Fixed before the first run, and never used until then. The nth topology's campaign has the seed ``SEED + n``.
 SEED = 1_000_068
 EPISODES = 500
 PARTS = {

@@ -19,7 +19,7 @@ _INTRODUCTION = """\
 Each scenario with the tag `@known_bad` runs a cluster with a known defect. The table shows which
 [invariants](invariants.md) its runs violated, whether or not the scenario declares the violation as expected. A
 scenario with the tag `@control` is a similar one without the defect, and must pass. A violation in any
-other scenario is a false alarm.
+other scenario is unexpected, and the [release check](release-check.md) explains it.
 
 Some invariants cover more than their names say, which is why they appear for clusters without fencing. "fence before
 takeover" is violated by any takeover from a node that had neither released the resource nor been fenced. "healthy
@@ -99,7 +99,7 @@ def _totals(rows: list[Row]) -> str:
     return (
         f"{len(bad)} defects in {sum(row.runs for row in bad)} runs, "
         f"{sum(row.runs - row.caught for row in bad)} missed; {len(clean)} clean scenarios in "
-        f"{sum(row.runs for row in clean)} runs, {sum(row.caught for row in clean)} false alarms"
+        f"{sum(row.runs for row in clean)} runs, {sum(row.caught for row in clean)} unexpected violations"
     )
 
 
@@ -110,9 +110,9 @@ def _row(row: Row) -> str:
 
 
 def page(rows: list[Row]) -> str:
-    """Return the page as Markdown: a line for each defect and for each false alarm."""
+    """Return the page as Markdown: a line for each defect and for each unexpected violation."""
     table = "".join(_row(row) for row in rows if row.has_defect)
     alarms = [
-        f"\nFalse alarm: {row.scenario} (`{row.topology}`)\n" for row in rows if row.caught and not row.has_defect
+        f"\nUnexpected violation: {row.scenario} (`{row.topology}`)\n" for row in rows if row.caught and not row.has_defect
     ]
     return f"{_INTRODUCTION}{table}\n{_totals(rows)}.\n{''.join(alarms)}"

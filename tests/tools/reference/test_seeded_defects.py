@@ -30,8 +30,8 @@ def twice() -> Log:
         (twice, ("known_bad",), "| single mount, ", True),
         (lambda: twice().expect_break("single mount"), ("known_bad",), "| single mount, ", True),
         (green, ("known_bad",), "**missed in 1 of 1 runs**", False),
-        (green, (), "1 runs, 0 false alarms", True),
-        (twice, (), "False alarm: run", False),
+        (green, (), "1 runs, 0 unexpected violations", True),
+        (twice, (), "Unexpected violation: run", False),
     ],
 )
 def test_a_row_classifies_its_run(tmp_path, log, tags, answer, is_right):
