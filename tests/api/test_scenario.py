@@ -67,11 +67,15 @@ CASES = {
     "brings_up_again": ("""fenceline.step('Given the topology "web-iscsi" is up and "web" is answering')""", "INVALID"),
     "asserts_a_failed_command": ("assert Result('false', 1, '', '', 0.0)", "FAIL"),
     "fails_softly": ("soft_failure(request)", "FAIL"),
+    "reads_events": ("assert len(fenceline.events(events.Ready)) == 1", "PASS"),
+    "runs_a_command": ("assert fenceline.run('the standby', 'true')", "PASS"),
+    "awaits_recovery": ("fenceline.expect_recovery(within_s=9)", "PASS"),
+    "uses_own_steps": ("fenceline.step('Given it is ready'); fenceline.step('When it is kicked')", "PASS"),
     "skips": ("pytest.skip('later')", "UNKNOWN"),
 }
 HEAD = """\
 import contextlib, sys, types, unittest, pytest
-from fenceline import Result, events, then
+from fenceline import Result, events, given, then, when
 
 pytestmark = pytest.mark.fenceline("web-iscsi")
 
@@ -79,6 +83,11 @@ pytestmark = pytest.mark.fenceline("web-iscsi")
 def lenient(scenario):
     with contextlib.suppress(AssertionError):
         scenario.expect_fenced(within_s=1)
+
+@given("it is ready")
+@when("it is kicked")
+def nothing(scenario):
+    scenario.sleep(0)
 
 def check(value):
     assert value
@@ -135,9 +144,10 @@ def test_the_saved_verdict_says_whose_failure_it_was(cases):
     assert verdicts(cases.folder) == VERDICTS, cases.output
 
 
-def test_pytest_fails_all_but_the_pass_and_the_skip(cases):
+def test_pytest_fails_all_but_the_passes_and_the_skip(cases):
     for name in CASES:  # also a test that has caught its error
-        assert cases.phase(name)["outcome"] == {"passes": "passed", "skips": "skipped"}.get(name, "failed"), name
+        outcome = {"PASS": "passed", "UNKNOWN": "skipped"}.get(VERDICTS[name], "failed")
+        assert cases.phase(name)["outcome"] == outcome, name
     assert re.search(r'"test_own.py:\d+" failed at .*\'web\' == \'other\'', cases.output)
 
 

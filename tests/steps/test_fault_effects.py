@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import pytest
 
+from fenceline import Scenario
 from fenceline.machines.protocol import Power
 from fenceline.stacks.state import MemberState
 from fenceline.steps import assertions, clients, interruptions
@@ -91,6 +92,7 @@ def test_failing_writes_are_downtime(cut):
     with workload(cut, writes_fail=lambda t: 1 < t < 4):
         red(assertions.outage_at_most, cut, "web", "2", match=r"down for 3\.")
         red(interruptions.not_interrupted, cut, "web", match=r"down for 3\.")
+        assert 3 <= Scenario(cut).downtime_s() < 4
 
 
 def test_short_outages_that_keep_coming_add_up(cut):

@@ -23,10 +23,6 @@ class RandomStream:
         """Return True with the given probability, from 0 to 1."""
         return self._rng.random() < probability
 
-    def uniform(self) -> float:
-        """Return a uniformly distributed number from 0 to 1."""
-        return self._rng.random()
-
     def below(self, count: int) -> int:
         """Return an integer from 0 to ``count`` - 1."""
         return min(int(self._rng.random() * count), count - 1)

@@ -6,7 +6,7 @@ In a note, "not expressed" means that the topology cannot express the setting, s
 from __future__ import annotations
 
 import re
-from collections.abc import Collection, Iterator, Mapping
+from collections.abc import Iterator, Mapping
 from dataclasses import replace
 
 from fenceline.config.formats.limits import Allowance
@@ -139,13 +139,6 @@ def node_attribute_note(node: str, name: str, value: str) -> str:
         return ""
     explanation = f": {effect} in the source, but not in the topology" if effect else ""
     return f"attribute {name}={value} of the node {node}: not expressed{explanation}"
-
-
-def is_default(defaults: Collection[tuple[str, str]], name: str, value: str) -> bool:
-    """Return whether (``name``, ``value``) is among ``defaults``, in any spelling of a boolean."""
-    key, value = name.replace("_", "-"), value.strip().lower()
-    boolean = {True: "true", False: "false", None: value}[booleans.PACEMAKER.parse(value)]
-    return bool({(key, value), (key, boolean)} & set(defaults))
 
 
 def parse_seconds(text: str) -> float | None:

@@ -53,9 +53,6 @@ class VirtualSocket:
     def settimeout(self, seconds: float | None) -> None:
         self._timeout = seconds
 
-    def gettimeout(self) -> float | None:
-        return self._timeout
-
     def setsockopt(self, *option: object) -> None:
         """Ignore the option: tuning has no effect in the simulation."""
 
@@ -159,9 +156,6 @@ class TcpSocket(VirtualSocket):
     def makefile(self, mode: str = "rb", buffering: int = -1) -> io.BufferedReader:
         """Return a buffered reader, which pymysql needs."""
         return io.BufferedReader(_RawReader(self))
-
-    def getpeername(self) -> tuple[str, int]:
-        return self._connection.peer if self._connection else ("", 0)
 
     def shutdown(self, how: int) -> None:
         self.close()

@@ -46,11 +46,6 @@ class Connection:
         self._emit(SYN, self._first_unacknowledged)
         self._start_retransmit_timer(_SYN_TIMEOUT_NS)
 
-    @property
-    def peer(self) -> tuple[str, int]:
-        """The other end's address and port."""
-        return self._key[2:]
-
     def send(self, data: bytes) -> int:
         """Send all of ``data``, and return its length.
 
