@@ -113,6 +113,8 @@ def page(rows: list[Row]) -> str:
     """Return the page as Markdown: a line for each defect and for each unexpected violation."""
     table = "".join(_row(row) for row in rows if row.has_defect)
     alarms = [
-        f"\nUnexpected violation: {row.scenario} (`{row.topology}`)\n" for row in rows if row.caught and not row.has_defect
+        f"\nUnexpected violation: {row.scenario} (`{row.topology}`)\n"
+        for row in rows
+        if row.caught and not row.has_defect
     ]
     return f"{_INTRODUCTION}{table}\n{_totals(rows)}.\n{''.join(alarms)}"
