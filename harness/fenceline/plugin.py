@@ -529,7 +529,9 @@ def scenario_fixture(request: pytest.FixtureRequest, fenceline_context: Scenario
 
     def bring_up() -> None:
         with fenceline_context.steps.running("given", f'Given the topology "{topology}" is up'):
-            changes = functools.reduce(merged, filter(None, marker_options(request.node, "changes")), {})
+            changes: dict[str, Any] = {}
+            for patch in marker_options(request.node, "changes"):
+                changes = merged(changes, patch or {})
             fenceline_context.bring_up(topology, marker_option(request.node, "service"), changes or None)
 
     request.node.stash[_SCENARIO] = Scenario(fenceline_context, bring_up)
