@@ -248,7 +248,7 @@ def _was_absent(context: ScenarioContext, node: str) -> bool:
 @then(phrase(r"the cluster has recovered within <seconds>"))
 @detects(Harm.NO_RECOVERY)
 def has_recovered(context: ScenarioContext, seconds: str) -> None:
-    # Not ``expect_recovery``, which is a Then step: as a When step, this one does not end the actions.
+    # ``expect_recovery`` always counts as a Then step, so a later "nobody is fenced" would miss the earlier When steps.
     context.since_fault.expect_healthy(float(seconds))
 
 

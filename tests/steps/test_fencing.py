@@ -160,3 +160,13 @@ def test_nobody_fenced(context, emit):
 def test_nobody_fenced_for_waits(context, emit):
     context.clock.soon(4.9, lambda: emit("rs-02", "power.off", why="fence"))
     red(assertions.nobody_fenced_for, context, "5")
+
+
+def test_a_device_that_missed_an_attached_node_has_not_fenced_it(context, emit, monkeypatch):
+    monkeypatch.setattr(type(context.cluster.topology), "attached", property(lambda _: True), raising=False)
+    fault_was(context, 1)
+    emit("rs-01", "bmc.done", 0.5, action="off", ok=True)
+    emit("rs-01", "power.off", 0.2, why="power_off")
+    red(assertions.is_fenced, context, A, "2")
+    emit("rs-02", "fenced", target="rs-01")
+    green(assertions.is_fenced, context, A, "5")

@@ -28,7 +28,7 @@ These names are [stable](stability.md). All other modules may change in any rele
 |---|---|
 | `topologies` | Names or paths. The test runs once on each. |
 | `service` | The service that the test is about. The default is the topology's first. |
-| `changes` | A mapping that is merged over the topology. Those of module, class, function and parameter add up. |
+| `changes` | Mappings that are merged over the topology, in this order: module, class, function, parameter. |
 | `repeat` | The number of runs, each with another seed. |
 | `gates` | Limits for percentiles of the failover time, such as `["p95=10s"]`. |
 

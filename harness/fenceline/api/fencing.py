@@ -18,22 +18,22 @@ from fenceline.model.event import (
 from fenceline.scenario.context import ScenarioContext
 
 
-def _fences(context: ScenarioContext, node: str | None) -> Callable[[Event], bool]:
+def _fencing_of(context: ScenarioContext, node: str | None) -> Callable[[Event], bool]:
     """Return a predicate for the events that show a fencing of ``node``, or of any node.
 
-    A node that had lost power already loses none. For it, the report of its fence device or of the cluster counts.
+    Fencing a node that is off cuts no power, so the report of its fence device or of the cluster counts instead.
     """
 
     def was_off(name: str, at_ns: int) -> bool:
-        if context.cluster.topology.attached:  # the node may be back before its power cut is known
-            return lost_power_since(context.cluster, name, context.moments.when_steps_start_ns)
         changes = (event for event in reversed(context.run.log.events()) if isinstance(event, Power))
         last = next((event for event in changes if event.node == name and event.t_ns < at_ns), None)
         return isinstance(last, PoweredOff) and not is_fencing(last)
 
     def matches(event: Event) -> bool:
-        if isinstance(event, ConsideredFenced):
-            return node in (None, event.target) and was_off(event.target, event.t_ns)
+        if isinstance(event, ConsideredFenced) and node in (None, event.target):
+            if context.cluster.topology.attached:  # the node may be back before its power cut is known
+                return lost_power_since(context.cluster, event.target, context.moments.when_steps_start_ns)
+            return was_off(event.target, event.t_ns)
         if isinstance(event, DeviceReply) and event.ok and (event.cuts_power or event.action == "on"):
             # To reboot a node that is off, an agent only switches it on. It may be running before the reply.
             requests = filter(is_event(DeviceRequest, event.node), context.run.log.events())
@@ -47,11 +47,11 @@ def _fences(context: ScenarioContext, node: str | None) -> Callable[[Event], boo
 def expect_fenced(context: ScenarioContext, node: str | None, within_s: float) -> None:
     """Require that ``node`` is fenced, or else any node, as in a split that either side may win."""
     what, since_ns = f"{node or 'somebody'} fenced", context.moments.fault_step_start_ns
-    context.since_fault.expect_event(_fences(context, node), within_s, what, since_ns)
+    context.since_fault.expect_event(_fencing_of(context, node), within_s, what, since_ns)
 
 
 def expect_not_fenced(context: ScenarioContext, node: str | None, for_s: float | None) -> None:
     """Require that neither the last When steps nor the next ``for_s`` get ``node``, or any node, fenced."""
     if for_s is None:
         context.wait_for_fault_effects()
-    context.since_when_steps.expect_no_event(_fences(context, node), for_s or 0.0, f"{node or 'a node'} was fenced")
+    context.since_when_steps.expect_no_event(_fencing_of(context, node), for_s or 0.0, f"{node or 'a node'} was fenced")

@@ -16,6 +16,7 @@ GATE = "percentile_gate"
 CONTEXT_FIXTURE = "fenceline_context"
 #: The name of the marker and of the fixture of the Python API. Each scenario of a feature file has the marker too.
 FENCELINE = "fenceline"
+#: The message for a second step that brings a topology up.
 SECOND_TOPOLOGY = "a scenario has one cluster, which is up already: remove one of the two steps, or write two scenarios"
 
 
@@ -31,8 +32,9 @@ def parameter_markers(item: Any) -> list[Any]:
 
 def marker_options(item: Any, name: str) -> list[Any]:
     """Return the argument ``name`` of the ``fenceline`` markers of ``item``: module, class, function, parameter."""
-    markers = sorted(reversed([*item.iter_markers(FENCELINE)]), key=parameter_markers(item).__contains__)
-    return [marker.kwargs[name] for marker in markers if name in marker.kwargs]
+    of_parameters = parameter_markers(item)
+    others = [marker for marker in item.iter_markers(FENCELINE) if marker not in of_parameters]  # the closest first
+    return [marker.kwargs[name] for marker in (*reversed(others), *of_parameters) if name in marker.kwargs]
 
 
 def marker_option(item: Any, name: str) -> Any:
