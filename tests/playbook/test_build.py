@@ -15,6 +15,7 @@ from fenceline.cli import main
 from fenceline.core.errors import HostError
 from fenceline.core.places import cache_dir
 from fenceline.core.trust import ALLOW_EXECUTABLE
+from fenceline.host import rootless
 from fenceline.model.load import TopologyError, dump_topology, load_run_topology, load_topology, load_with_overrides
 from fenceline.model.provision_cache import RESULT, ProvisionResult, read_result
 from fenceline.playbook import runner
@@ -247,13 +248,28 @@ def test_a_scenario_shows_why_provisioning_failed_without_a_traceback(project, t
     assert "is not in your project" in output and "raise " not in output, output
 
 
-@pytest.mark.xfail(strict=True, raises=AssertionError, reason="the boot ignores a failure of mount -a")
-def test_an_error_in_fstab_stops_the_boot_as_on_a_stock_host(project):
+@pytest.mark.skipif(not rootless.is_root(), reason="mount needs root")
+@pytest.mark.parametrize(
+    ("entry", "boots"),
+    [
+        ("tmpfs {} tmpfs defaults", True),
+        ("/dev/missing {} ext4 defaults", False),
+        ("tmpfs {} tmpfs misspelt", False),
+        ("/dev/missing {} ext4 noauto", True),
+        ("/dev/missing {} ext4 _netdev", True),
+        ("/dev/missing {} gfs2 defaults", True),
+        ("tmpfs {} tmpfs misspelt,nofail", True),
+    ],
+)
+def test_an_error_in_fstab_stops_the_boot_as_on_a_stock_host(project, tmp_path, entry, boots):
     cache(project)
     topology, seed = load(project), MagicMock(late=[])
     seed_stock_boot(topology, "web1", seed, read_result(topology.provision))
-    script = "\n".join(["mount() { false; }", 'systemctl() { echo "$@"; }', *seed.late])
-    assert "multi-user.target" not in subprocess.run(["sh", "-c", script], capture_output=True, text=True).stdout
+    (tmp_path / "empty").mkdir()
+    (fstab := tmp_path / "fstab").write_text(entry.format(tmp_path / "empty") + "\n")
+    script = [f'mount() {{ command mount -n --fstab {fstab} "$@"; }}', 'systemctl() { echo "$@"; }', *seed.late]
+    done = subprocess.run(["unshare", "--mount", "sh", "-c", "\n".join(script)], capture_output=True, text=True)
+    assert ("multi-user.target" in done.stdout) is boots and ("/etc/fstab" in done.stdout) is not boots
 
 
 def test_a_missing_ansible_is_named_with_its_package(project, monkeypatch):

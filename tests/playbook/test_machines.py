@@ -60,7 +60,7 @@ def result_folder(project, request, tmp_path):
 
 def test_a_scenario_provisions_its_cluster_once_and_replays(project, result_folder):
     with (project / "site.yml").open("a") as playbook:
-        playbook.write("- {hosts: web2, gather_facts: false, tasks: [raw: echo /dev/sbd1 /srv ext4 ro >>/etc/fstab]}\n")
+        playbook.write("- {hosts: web2, gather_facts: false, tasks: [raw: echo tmpfs /srv tmpfs ro >>/etc/fstab]}\n")
     folder = result_folder()
     (project / "features").mkdir()
     (project / "features" / "web.feature").write_text(FEATURE)

@@ -111,7 +111,7 @@ def _build_draft(blank: Topology, provision: Provision, draft: Path, progress: P
                 with progress.step("discovering the cluster"):
                     found = discover(cluster, progress)
             if nodes := [node for node in releases if cluster.session(node).run(_FSTAB_MOUNTS, 120, check=False).out]:
-                not_tested.append(f"/etc/fstab on {', '.join(nodes)}: it is mounted late, and an error stops no boot")
+                not_tested.append(f"/etc/fstab on {', '.join(nodes)}: it is mounted later than on a stock host")
             started = {node: _finish(cluster, node, draft) for node in releases}
             with progress.step("shutting the machines down"):
                 _shut_down(cluster)

@@ -19,6 +19,13 @@ from fenceline.model.storage import storage_kinds_in
 from fenceline.model.topology import Topology
 
 _COPY_TIMEOUT_S = 600
+#: The image has no generator for fstab. As in systemd.mount(5), the boot requires each local file system that lacks
+#: ``nofail``, and goes on without the others.
+_MOUNT_FSTAB = (
+    "mount -a -t nonfs,nfs4,cifs,ceph,glusterfs,gfs2,ocfs2 -O no_netdev,nonofail,nox-systemd.automount || "
+    "{ echo 'an entry of /etc/fstab has failed, which stops the boot; correct it or add nofail'; exit 1; }",
+    "mount -a",
+)
 
 
 def root_disk(folder: Path, node: str) -> Path:
@@ -108,8 +115,7 @@ def seed_stock_boot(topology: Topology, node: str, seed: SeedDisk, result: Provi
     for path, disk in topology.provision.devices.items() if node in topology.cluster_nodes else ():
         seed.setup.append(f"mkdir -p {Path(path).parent}; ln -sfn {provided_devices(topology)[disk]} {path}")
     units = result.started_units.get(node, ()) if result else ()
-    # The image has no generator for fstab.
-    seed.late += ["mount -a", shlex.join(["systemctl", "start", "--no-block", "multi-user.target", *units])]
+    seed.late += [*_MOUNT_FSTAB, shlex.join(["systemctl", "start", "--no-block", "multi-user.target", *units])]
     seed.keeps_existing_files = result is not None
     if result is None:  # nothing is observed yet
         seed.units.remove("fenceline-agent.service")
