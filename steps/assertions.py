@@ -7,7 +7,7 @@ from collections.abc import Sequence
 from dataclasses import asdict
 from typing import cast
 
-from fenceline.api.ownership import resources_held
+from fenceline.api.ownership import expect_recovery, expect_state, resources_held
 from fenceline.api.scenario import Scenario
 from fenceline.api.service import failed_reply, only_answered_by, served_by
 from fenceline.api.step_patterns import phrase, then, when
@@ -19,6 +19,7 @@ from fenceline.machines.protocol import Power
 from fenceline.model.event import (
     Address,
     Audit,
+    Event,
     Listen,
     PoweredOn,
     View,
@@ -125,29 +126,43 @@ def restarted_in_place(context: ScenarioContext, service: str, node: str, second
     name = context.node(node)
     settings = context.cluster.topology.services[service]
     daemon = cast(Daemon, settings.daemon)
-    context.since_fault.expect_event(
+    start = context.since_fault.expect_event(
         is_event(Listen, name, port=daemon.port, present=True),
         float(seconds),
         f"{service}'s daemon restarted on {name}",
     )
-    context.since_fault.expect_event(
-        served_by(context, service, context.moments.fault_injected_ns, name),
-        float(seconds),
-        f"{service} answered by {name}",
+    reply = context.since_fault.expect_event(
+        served_by(context, service, start.t_ns - start.late_ns, name), float(seconds), f"{service} answered by {name}"
     )
+    _require_same_boot(context, name, reply, f"did not restart {service}")
+    since_ns = context.moments.fault_step_start_ns
+    for other in filter(good_reply(service, since_ns), context.run.log.events()) if settings.active == "one" else ():
+        if other.t_ns < reply.t_ns and not served_by(context, service, since_ns, name)(other):
+            raise CheckFailed(f"{service} was not restarted in place: {other.sender} answered in between")
+
+
+def _require_same_boot(context: ScenarioContext, node: str, event: Event, failure: str) -> None:
+    """Raise ``CheckFailed`` if ``node`` has booted between the last fault and ``event``, which then proves nothing."""
+    boots = filter(is_event(PoweredOn, node), context.run.log.events())
+    if any(context.moments.fault_step_start_ns <= boot.t_ns <= event.t_ns for boot in boots):
+        raise CheckFailed(f"{node} {failure}: it has booted again")
 
 
 @then(phrase(r"<node> loses quorum within <seconds>"))
 @needs("quorum")
 def loses_quorum(context: ScenarioContext, node: str, seconds: str) -> None:
     name = context.node(node)
-    context.since_fault.expect_event(is_event(View, name, quorate=False), float(seconds), f"{name} without quorum")
+    loss = context.since_fault.expect_event(
+        is_event(View, name, quorate=False), float(seconds), f"{name} without quorum"
+    )
+    _require_same_boot(context, name, loss, "did not lose quorum")
 
 
 @then("the surviving partition has quorum")
 @needs("quorum")
 @detects(Harm.DOWNTIME)
 def survivors_have_quorum(context: ScenarioContext) -> None:
+    context.settle()
     # A fenced node that is back within seconds is not a survivor. It has joined Corosync, but not yet Pacemaker.
     restarted = {
         event.node
@@ -213,43 +228,28 @@ def node_stops(context: ScenarioContext, node: str, service: str, seconds: str) 
 @then(phrase(r"<node> rejoins within <seconds>"))
 @detects(Harm.NO_RECOVERY)
 def rejoins(context: ScenarioContext, node: str, seconds: str) -> None:
-    """Assert that a node is online again.
-
-    The others still list a node that has only just failed, or that returned before they noticed. In that case, first
-    give the fault time to take effect.
-    """
+    """Assert that a node is online again. The others still list one that failed or restarted a moment ago."""
     name, cluster = context.node(node), context.cluster
-    if not _was_absent(context, name):
-        context.wait_for_fault_effects()
+    has_vote = cluster.topology.stack.on_corosync and name in cluster.topology.cluster_nodes
 
-    def is_back() -> bool:
-        quorum = cluster.agents.quorum_of(name)
-        if not cluster.is_running(name) or (quorum is not None and not quorum["quorate"]):
-            return False
+    def problem() -> str:
+        if not cluster.is_running(name):
+            return "it is not running"
+        if not (cluster.agents.quorum_of(name) or {"quorate": not has_vote})["quorate"]:
+            return "it has no quorum"
         # Pacemaker lists a node as online and pending while only its Corosync runs.
-        return any(member.name == name and member.online and not member.pending for member in cluster.state().members)
+        online = (member.name for member in cluster.state().members if member.online and not member.pending)
+        return "" if name in online else "the cluster does not list it as online"
 
-    context.since_fault.expect_condition(is_back, float(seconds), f"{name} online again")
-
-
-def _was_absent(context: ScenarioContext, node: str) -> bool:
-    """Return whether a node has been off, paused or missing from another node's membership since the last fault."""
-    return any(
-        event.t_ns >= context.moments.fault_step_start_ns
-        and (
-            (event.node == node and event.kind in ("power.off", "power.paused"))
-            or (event.node != node and isinstance(event, View) and node not in event.members)
-        )
-        for event in context.run.log.events()
-    )
+    expect_state(context, float(seconds), f"{name} online again", problem)
 
 
 @when(phrase(r"the cluster has recovered within <seconds>"))
 @then(phrase(r"the cluster has recovered within <seconds>"))
 @detects(Harm.NO_RECOVERY)
 def has_recovered(context: ScenarioContext, seconds: str) -> None:
-    # ``expect_recovery`` always counts as a Then step, so a later "nobody is fenced" would miss the earlier When steps.
-    context.since_fault.expect_healthy(float(seconds))
+    # The method of ``Scenario`` is always a Then step, so a later "nobody is fenced" would miss the earlier When steps.
+    expect_recovery(context, float(seconds))
 
 
 @then(phrase(r"the outage of <service> was at most <seconds>"))
@@ -260,6 +260,7 @@ def outage_at_most(context: ScenarioContext, service: str, seconds: str) -> None
 
 @then(phrase("no node has core files, crashes, full disks or empty logs"))
 def audited(context: ScenarioContext) -> None:
+    context.settle()
     cluster = context.cluster
     audits = [
         audit.parse(node, cluster.session(node).run(audit.command(cluster.stack.logs), within=30).out)
@@ -275,6 +276,7 @@ def audited(context: ScenarioContext) -> None:
 @then("all nodes have the same configuration")
 @needs("configuration")
 def same_configuration(context: ScenarioContext) -> None:
+    context.settle()
     digests = configuration_digests(context.cluster)
     if len(set(digests.values())) != 1:
         raise CheckFailed(

@@ -3,9 +3,10 @@
 from __future__ import annotations
 
 from fenceline.api.scenario import Scenario
+from fenceline.api.service import expect_lasting_reply
 from fenceline.api.step_patterns import phrase, then
 from fenceline.core.errors import CheckFailed
-from fenceline.model.event import Append, Ready, Reply, RoutedReply, good_reply
+from fenceline.model.event import Append, Ready, Reply, RoutedReply
 from fenceline.model.verdict import Harm
 from fenceline.scenario.context import ScenarioContext
 from fenceline.scenario.step_requirements import detects, needs
@@ -17,11 +18,7 @@ _TIMEOUT_PREFIXES = ("no answer within", "connected, but no answer within", "no 
 @then(phrase(r"<service> answers clients behind a router within <seconds>"))
 @detects(Harm.UNANNOUNCED)
 def answers_routed(context: ScenarioContext, service: str, seconds: str) -> None:
-    context.since_fault.expect_event(
-        good_reply(service, context.moments.fault_injected_ns, cls=RoutedReply),
-        float(seconds),
-        f"{service} answering a client behind a router",
-    )
+    expect_lasting_reply(context, service, float(seconds), f"{service} answering a client behind a router", RoutedReply)
 
 
 @then(phrase(r"the client of <service> saw no more than a pause of <seconds>"))

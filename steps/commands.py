@@ -8,8 +8,10 @@ from __future__ import annotations
 
 import contextlib
 import re
+from collections.abc import Callable
 
 from fenceline.api.commands import expect_no_problem, outcome_text, query, run_as_administrator
+from fenceline.api.ownership import expect_state
 from fenceline.api.step_patterns import given, optional_seconds, phrase, then, then_now_or_within, when
 from fenceline.cluster.log_markers import prove_logs
 from fenceline.core.errors import CheckFailed, ClusterError, Timeout, Undecided
@@ -40,9 +42,7 @@ def exits_with(
         result = query(context, name, command)
         return "" if result.status == int(status) else outcome_text(result)
 
-    expect_no_problem(
-        context, optional_seconds(seconds), f"`{command}` to exit with status {status} on {name}", problem
-    )
+    _expect_of_command(context, seconds, f"`{command}` to exit with status {status} on {name}", problem)
 
 
 @then_now_or_within(f"the output of {COMMAND} on <node> (?P<verb>contains|does not contain) {PATTERN}")
@@ -58,6 +58,13 @@ def output_contains(
         return "" if result.status == 0 and is_there == is_wanted else outcome_text(result)
 
     what = f'`{command}` to succeed on {name} {"with" if is_wanted else "without"} "{pattern}" in its output'
+    _expect_of_command(context, seconds, what, problem)
+
+
+def _expect_of_command(context: ScenarioContext, seconds: str | None, what: str, problem: Callable[[], str]) -> None:
+    """Unlike ``expect_state``, accept a passing state before a deadline: a command may wait for "UNCLEAN", say."""
+    if seconds is None:
+        context.settle()
     expect_no_problem(context, optional_seconds(seconds), what, problem)
 
 
@@ -132,7 +139,7 @@ def log_contains(context: ScenarioContext, pattern: str, node: str | None = None
 @then(phrase(f"no log contains {PATTERN}"))
 def log_does_not_contain(context: ScenarioContext, pattern: str, node: str | None = None) -> None:
     name = context.node(node) if node else None
-    context.wait_for_fault_effects()
+    context.settle()
     silent = _wait_for_lines(context, name)
     if line := _matching_line(context, name, pattern):
         raise CheckFailed(f"{line.node} logged: {line.source}: {line.line}")
@@ -150,8 +157,6 @@ def fail_count(
 ) -> None:
     """Compare the fail count of a resource, or the sum over the resources of a service."""
     name, stack = context.node(node), require_ability(context.cluster.stack, "fail counts")
-    if seconds is None:
-        context.wait_for_fault_effects()
     state = context.state()
     resources = {resource.name for resource in state.resources_of(primitive)}
     if not resources:
@@ -163,6 +168,6 @@ def fail_count(
         is_met = {"exactly": actual == int(count), "at least": actual >= int(count), "at most": actual <= int(count)}
         return "" if is_met[relation] else f"it is {actual}"
 
-    expect_no_problem(
+    expect_state(
         context, optional_seconds(seconds), f"the fail count of {primitive} on {name} to be {relation} {count}", problem
     )

@@ -79,7 +79,7 @@ def follows(context: ScenarioContext, node: str, seconds: str) -> None:
 @detects(Harm.DATA_LOSS)
 def rpo_at_most(context: ScenarioContext, service: str, seconds: str) -> None:
     """Assert for how long a time, at most, the acknowledged writes were lost."""
-    context.wait_for_fault_effects()
+    context.settle()
     was_read = service in context.cluster.append_client.services and context.cluster.append_client.read_back(service)
     point = was_read and recovery_point(History(context.run.log.events(), context.cluster.topology), service)
     if not point:

@@ -2,9 +2,9 @@
 
 from __future__ import annotations
 
-from fenceline.api.service import expect_served_by, failed_reply, only_answered_by
+from fenceline.api.service import expect_lasting_reply, expect_served_by, failed_reply, only_answered_by
 from fenceline.api.step_patterns import phrase, then
-from fenceline.model.event import good_reply
+from fenceline.model.event import Reply
 from fenceline.model.verdict import Harm
 from fenceline.observe.client import PROBE_TIMEOUT_S
 from fenceline.scenario.context import ScenarioContext
@@ -20,6 +20,7 @@ _STABLE_S = 1.0
 def all_answered(context: ScenarioContext, service: str, seconds: str) -> None:
     """Assert that all clients get replies, including those behind a router, which may have missed the move of the
     VIP."""
+    context.wait_for_interruptions(float(seconds))
     recovery_s = context.since_fault.expect_quiet_period(
         lambda since: failed_reply(service, since, ("reply", "reply.routed")),
         float(seconds),
@@ -53,6 +54,4 @@ def machine_answers(context: ScenarioContext, node: str, service: str, seconds: 
     if _answers_through_others(context, service, name):
         expect_served_by(context, service, name, float(seconds), context.moments.fault_injected_ns)
         return
-    context.since_fault.expect_event(
-        good_reply(service, context.moments.fault_injected_ns, name), float(seconds), f"{service} answered by {name}"
-    )
+    expect_lasting_reply(context, service, float(seconds), f"{service} answered by {name}", Reply, name)

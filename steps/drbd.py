@@ -8,6 +8,7 @@ from __future__ import annotations
 from typing import cast
 
 from fenceline.api.invariants import assert_invariant
+from fenceline.api.ownership import expect_state
 from fenceline.api.step_patterns import phrase, then, when
 from fenceline.core.errors import CheckFailed
 from fenceline.faults.storage.drbd import DrbdSplitBrain, is_in_sync, repair_split_brain, reports_split_brain
@@ -79,12 +80,8 @@ def is_secondary(context: ScenarioContext, node: str, drbd: str, seconds: str) -
 @needs("DRBD resource {drbd}")
 @detects(Harm.NO_RECOVERY)
 def in_sync(context: ScenarioContext, drbd: str, seconds: str) -> None:
-    context.wait_for_fault_effects()
-    context.since_fault.expect_condition(
-        lambda: is_in_sync(context.cluster, drbd),
-        float(seconds),
-        f"both replicas of {drbd} to be up to date and the same",
-    )
+    what = f"both replicas of {drbd} to be up to date and the same"
+    expect_state(context, float(seconds), what, lambda: "" if is_in_sync(context.cluster, drbd) else "they are not")
 
 
 @then(phrase(rf"DRBD reports a split brain of {_DRBD} within <seconds>"))
@@ -127,6 +124,7 @@ def is_outdated(context: ScenarioContext, drbd: str, node: str, seconds: str) ->
 
 
 def _read_lost_records(context: ScenarioContext, service: str) -> list[Request]:
+    context.settle()
     if not context.cluster.append_client.read_back(service):
         raise CheckFailed(f"the records of {service} could not be read")
     lost = lost_records(History(context.run.log.events(), context.cluster.topology), service)

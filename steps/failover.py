@@ -47,7 +47,7 @@ def downtime_at_most(context: ScenarioContext, seconds: str) -> None:
 @then("there is no split brain")
 def no_split_brain(context: ScenarioContext) -> None:
     """Assert every invariant that two owners of one resource would violate. At least one of them must apply."""
-    context.wait_for_fault_effects()
+    context.settle()
     for name in _SPLIT_BRAIN_INVARIANTS:
         assert_invariant(context, name, may_be_vacuous=True)
     if all(context.judge.check(name).verdict is Verdict.NOT_APPLICABLE for name in _SPLIT_BRAIN_INVARIANTS):

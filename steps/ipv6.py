@@ -19,7 +19,7 @@ def detection_fails(context: ScenarioContext, node: str, seconds: str) -> None:
 @then("duplicate address detection never failed")
 @needs("IPv6")
 def detection_never_failed(context: ScenarioContext) -> None:
-    context.wait_for_fault_effects()
+    context.settle()
     failure = next(filter(is_event(DuplicateAddress), context.run.log.events()), None)
     if failure is not None:
         raise CheckFailed(f"{failure.node} could not use {failure.ip}, because another host had it")

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import functools
+import itertools
 import os
 import random
 import re
@@ -308,6 +309,13 @@ def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item
                     )
 
 
+def _refills(earlier: Any, later: Any) -> bool:
+    """Return whether the changes ``later`` set a key in a mapping that ``earlier`` clear. No merged form says that."""
+    if not (isinstance(earlier, dict) and isinstance(later, dict)):
+        return False
+    return any((earlier.get(key) == {} and value) or _refills(earlier.get(key), value) for key, value in later.items())
+
+
 def _marker_problem(item: pytest.Item) -> str | None:
     """Return what is wrong with the way in which a test in Python uses the marker and the fixture, or None."""
     marker, has_fixture = item.get_closest_marker(FENCELINE), FENCELINE in getattr(item, "fixturenames", ())
@@ -315,10 +323,15 @@ def _marker_problem(item: pytest.Item) -> str | None:
     topologies = marker.args if marker else ()
     if has_fixture and not (topologies and all(isinstance(name, str) for name in topologies)):
         return f'{where} needs a topology: add @pytest.mark.{FENCELINE}("TOPOLOGY")'
-    if sum(each.name == FENCELINE and bool(each.args) for each in item.own_markers) > 1:
+    is_multiplied = FENCELINE in getattr(getattr(item, "callspec", None), "params", ())
+    if sum(each.name == FENCELINE and bool(each.args) for each in item.own_markers) > 1 or (
+        is_multiplied and any(each.args for each in parameter_markers(item))
+    ):
         return f"{where} has several markers with a topology: name all topologies in one"
     if any(each.kwargs.keys() & {"repeat", "gates"} for each in parameter_markers(item)):
         return f"{where}: a parameter cannot set `repeat` or `gates`: set them in the test's marker"
+    if any(_refills(*pair) for pair in itertools.combinations(marker_options(item, "changes"), 2)):
+        return f"{where}: one marker's `changes` clear a mapping, and another's add to it: put both into one marker"
     if topologies and not has_fixture:
         return f"{where} would not use its topology: give it the parameter `{FENCELINE}`"
     if unknown := sorted({key for each in item.iter_markers(FENCELINE) for key in each.kwargs} - {*_MARKER_OPTIONS}):
@@ -653,9 +666,8 @@ def pytest_runtest_makereport(
         setattr(report, IS_SCENARIO, True)
     if context and context.run.judgement and (call.when == "call" or (call.when == "setup" and call.excinfo)):
         setattr(report, RUN_FOLDER, str(context.run.folder))
-    if (
-        context and not context.is_finished and call.excinfo and report.failed
-    ):  # a subtest, after which the test goes on
+    has_failed = report.failed or hasattr(report, "wasxfail")
+    if context and not context.is_finished and call.excinfo and has_failed:  # a subtest, after which the test goes on
         context.record_error(call.excinfo.value)
     if call.when == "call" and _POINTS in item.stash and _POINT not in item.stash:
         setattr(report, _SWEEP_POINTS, item.stash[_POINTS])

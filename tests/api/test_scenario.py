@@ -111,10 +111,16 @@ def test_fixture_asserts(prepared):
 def test_subtest_asserts(fenceline, subtests):
     with subtests.test():
         assert False
+
+@pytest.mark.xfail(raises=AssertionError)
+def test_subtest_is_expected_to_fail(fenceline, subtests):
+    with subtests.test():
+        assert False
 """
 VERDICTS = {name: verdict for name, (_, verdict) in CASES.items()} | {
     "fixture_asserts": "FAIL",
     "subtest_asserts": "FAIL",
+    "subtest_is_expected_to_fail": "FAIL",
     "changes_add_up[0]": "PASS",
 }
 
@@ -183,6 +189,18 @@ def test_topologies_and_repetitions_multiply_also_under_xdist(tmp_path):
     [
         ("", "fenceline", "needs a topology"),
         ("@pytest.mark.fenceline('a')\n@pytest.mark.fenceline('b')", "fenceline", "has several markers"),
+        (
+            "pytestmark = pytest.mark.fenceline('a', 'b')\n"
+            "@pytest.mark.parametrize('_', [pytest.param(0, marks=pytest.mark.fenceline('c'))])",
+            "fenceline, _",
+            "has several markers",
+        ),
+        (
+            "pytestmark = pytest.mark.fenceline(changes={'fencing': {'delay': {}}})\n"
+            "@pytest.mark.fenceline('web-iscsi', changes={'fencing': {'delay': {'rs-02': '1s'}}})",
+            "fenceline",
+            "clear a mapping",
+        ),
         ("@pytest.mark.fenceline('web-iscsi')", "", "would not use its topology"),
         ("@pytest.mark.fenceline('web-iscsi', change={})", "fenceline", "the marker has no option 'change'"),
     ],

@@ -192,8 +192,19 @@ def test_restarted_in_place(context, emit, reply):
     red(assertions.restarted_in_place, context, "web", A, SOON, match="web answered by rs-01: not within")
     fault_was(context, 0)
     emit("rs-01", "listen", port=80, present=True)
+    context.clock.sleep(0.1)
     reply("rs-01")
     green(assertions.restarted_in_place, context, "web", A, "5")
+
+
+@pytest.mark.parametrize("message", ["it has booted again", "rs-02 answered in between"])
+def test_a_reboot_or_a_return_is_no_restart_in_place(context, emit, reply, message):
+    context.clock.sleep(0.1)
+    emit("rs-01", "power.on") if "booted" in message else reply("rs-02")
+    emit("rs-01", "listen", port=80, present=True)
+    context.clock.sleep(0.1)
+    reply("rs-01")
+    red(assertions.restarted_in_place, context, "web", A, "5", match=message)
 
 
 # -- quorum and membership -----------------------------------------------------------------------------------------
@@ -205,6 +216,12 @@ def test_loses_quorum(context, emit):
     red(assertions.loses_quorum, context, A, SOON, match="rs-01 without quorum: not within")
     emit("rs-01", "quorum", quorate=False, members=["rs-01"])
     green(assertions.loses_quorum, context, A, "5")
+
+
+def test_a_node_that_boots_without_quorum_has_not_lost_it(context, emit):
+    emit("rs-01", "power.on")
+    emit("rs-01", "quorum", quorate=False, members=[])
+    red(assertions.loses_quorum, context, A, "5", match="did not lose quorum: it has booted again")
 
 
 def test_survivors_have_quorum(context):

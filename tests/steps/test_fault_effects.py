@@ -6,8 +6,9 @@ import pytest
 
 from fenceline import Scenario
 from fenceline.machines.protocol import Power
+from fenceline.scenario.manual_actions import manual_action
 from fenceline.stacks.state import MemberState
-from fenceline.steps import assertions, clients, interruptions
+from fenceline.steps import assertions, clients, directors, interruptions
 from tests.steps.colours import green, red
 
 A, B = "the active node", "the standby"
@@ -135,3 +136,89 @@ def test_node_that_is_off_has_not_rejoined(cut):
     red(assertions.rejoins, cut, B, "15", match="rs-02 online again")
     cut.cluster.quorum["rs-02"] = {"quorate": True, "members": ["rs-01", "rs-02"]}
     green(assertions.rejoins, cut, B, "60")
+
+
+def test_a_node_that_has_only_just_booted_has_not_rejoined(cut):
+    cut.run.log.record("machine", "rs-02", "power.off", {"why": "reset"})
+    cut.cluster.quorum["rs-02"] = None  # the others still list it, and its agent has not reported yet
+    red(assertions.rejoins, cut, B, "5", match="it has no quorum")
+
+
+def test_the_survivors_quorum_is_not_that_from_before_the_fault(cut):
+    cut.cluster.machines["rs-02"].state = Power.OFF
+    cut.clock.soon(2.0, cut.cluster.quorum.update, {"rs-01": {"quorate": False, "members": ["rs-01"]}})
+    red(assertions.survivors_have_quorum, cut, match="no surviving node has quorum")
+
+
+@pytest.fixture(params=["fault", "command"])
+def unnoticed(request, context, emit):
+    """Return a context in which web has just been broken on rs-01, as only a monitor will notice."""
+    emit("rs-01", "mount", source="/dev/sda", mountpoint="/srv/www", fstype="ext4", mounted=True)
+    emit("rs-01", "address", ip="192.168.98.244", present=True, interface="eth1")
+    emit("rs-01", "listen", port=80, present=True)
+    context.clock.sleep(5)
+    reply(context, "rs-01")
+    context.moments.mark_step_start("when")
+    context.moments.mark_fault()
+    if request.param == "command":
+        with manual_action(context.run.log, context.cluster.topology, "rs-01", "ip link set eth2 down"):
+            pass
+    else:
+        emit(None, "fault.begin", id=1, fault="disk-errors", targets=[], params={}, impact={"disturbed": ["web"]})
+        emit(None, "fault.injected", id=1)
+    context.moments.mark_step_start("then")
+    return context
+
+
+def test_a_fencing_after_the_next_monitor_counts(unnoticed):
+    unnoticed.clock.soon(15.0, unnoticed.run.log.record, "machine", "rs-01", "power.off", {"why": "fence"})
+    red(assertions.nobody_fenced, unnoticed, match="a node was fenced, 15.0 s after the fault")
+
+
+def test_an_outage_after_the_next_monitor_counts(unnoticed):
+    with answered(unnoticed, 15.0):
+        assert 3 <= Scenario(unnoticed).downtime_s() < 4
+
+
+@pytest.mark.parametrize(
+    ("step", "kind"),
+    [
+        (lambda context, seconds: directors.all_answered(context, "web", seconds), "reply"),
+        (lambda context, seconds: directors.machine_answers(context, "node rs-01", "web", seconds), "reply"),
+        (lambda context, seconds: clients.answers_routed(context, "web", seconds), "reply.routed"),
+    ],
+)
+def test_replies_before_the_outage_do_not_meet_a_deadline(unnoticed, step, kind):
+    started_at = unnoticed.clock.now()
+
+    def request() -> None:
+        reply(unnoticed, None if 15 < unnoticed.clock.now() - started_at < 16 else "rs-01", kind)
+
+    with unnoticed.clock.every(0.05, request):
+        red(step, unnoticed, "1")
+        green(step, unnoticed, "17")
+
+
+def test_a_recovery_before_the_action_has_shown_is_none(unnoticed, monkeypatch):
+    """The cluster is healthy at the step's start and end, but not at its deadline."""
+    started_at, cluster = unnoticed.clock.now(), unnoticed.cluster
+    monkeypatch.setattr(cluster, "problems", lambda: ["rs-02 is off"] * (1 < unnoticed.clock.now() - started_at < 4))
+    unnoticed.clock.soon(1.5, unnoticed.run.log.record, "machine", "rs-02", "power.off", {"why": "reboot"})
+    red(assertions.has_recovered, unnoticed, "2", match="rs-02 is off")
+
+
+@pytest.mark.parametrize("end", [("fault.healed", {"id": 1}), ("health", {"problems": [], "asked_ns": 0})])
+def test_a_failover_in_an_earlier_round_of_the_same_when_steps_does_not_count(context, emit, end):
+    reply(context, "rs-01")
+    context.clock.sleep(1)
+    context.moments.mark_step_start("when")
+    for number in (1, 2):
+        context.moments.mark_fault()
+        emit(None, "fault.begin", id=number, fault="service-kill", targets=[], params={})
+        context.clock.sleep(1)
+        reply(context, "rs-02")
+        context.clock.sleep(1)
+        if number == 1:
+            emit(None, end[0], **end[1])
+    with workload(context):
+        red(lambda: Scenario(context).expect_failover(within_s=5), match="another node than rs-02")

@@ -27,6 +27,8 @@ This page lists every step that a scenario can use, by topic. Words in capitals 
 - **Deadlines** ("within N seconds") count from the last fault or heal before the step. A step that waits prints
   how long it took. A `When` step that describes a state, such as `the replica is 10 blocks behind within 30 seconds`,
   does not cause that state. It only waits for it.
+- **Without a deadline**, a `Then` step about the nodes first waits until timed faults are over and the cluster has
+  reacted. That can take a monitor interval, so put steps with a short deadline first.
 - **Negative assertions**, such as `nobody is fenced` and `was not interrupted`, cover the time since the start of the
   preceding group of `When` steps, even if faults were healed meanwhile.
 - **[Verdicts](../explanation/judging.md):** a `Then` step that does not hold gives FAIL. A fault without effect gives
@@ -120,7 +122,8 @@ _TOPICS = {
     "particular point. `where it belongs` is about placement and ordering constraints, `a history of its own` is a "
     "DRBD split brain, and `announced itself` means gratuitous ARP.",
     _DATA: "These steps need a service to which a client writes numbered records, as in the topology `ledger-iscsi`, "
-    "or [your own application](../how-to/own-application.md) with `records`.",
+    "or [your own application](../how-to/own-application.md) with `records`. The deadline of `more records` counts "
+    "from that step, and not from the fault.",
     _DRBD: "`DRBD has fenced the peer` waits until DRBD's `fence-peer` handler has "
     "succeeded. In `blocks behind`, a block is 4 KiB.",
     _CLUSTER_FS: "A client appends numbered records to one file through every node. A service is *frozen* "

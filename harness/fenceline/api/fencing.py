@@ -51,7 +51,7 @@ def expect_fenced(context: ScenarioContext, node: str | None, within_s: float) -
 
 
 def expect_not_fenced(context: ScenarioContext, node: str | None, for_s: float | None) -> None:
-    """Require that neither the last When steps nor the next ``for_s`` get ``node``, or any node, fenced."""
+    """Require that the last When steps do not get ``node``, or any node, fenced, at all or in the next ``for_s``."""
     if for_s is None:
-        context.wait_for_fault_effects()
+        context.settle()
     context.since_when_steps.expect_no_event(_fencing_of(context, node), for_s or 0.0, f"{node or 'a node'} was fenced")

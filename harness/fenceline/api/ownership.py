@@ -2,10 +2,11 @@
 
 from __future__ import annotations
 
+import contextlib
 from collections.abc import Callable
 
 from fenceline.api.commands import expect_no_problem
-from fenceline.core.errors import Undecided
+from fenceline.core.errors import FencelineError, Undecided
 from fenceline.machines.protocol import Power
 from fenceline.scenario.context import ScenarioContext
 
@@ -38,12 +39,24 @@ def expect_state(context: ScenarioContext, within_s: float | None, what: str, pr
     """
     if within_s is None:
         context.settle()
-    else:
-        expect_no_problem(context, within_s, what, problem)
-        context.wait_for_interruptions(within_s)
-        if not problem():
-            return
     expect_no_problem(context, within_s, what, problem)
+
+    def check_again() -> None:
+        with contextlib.suppress(FencelineError):  # a cluster may not report its state during a failover
+            if not problem():
+                return
+        expect_no_problem(context, within_s, what, problem)
+
+    if within_s is not None:
+        context.wait_for_interruptions(within_s, check_again)
+
+
+def expect_recovery(context: ScenarioContext, within_s: float) -> None:
+    """Assert that the cluster is healthy ``within_s`` of the last action, and still is when that has had its effect."""
+    context.since_fault.expect_healthy(within_s)
+    context.wait_for_interruptions(
+        within_s, lambda: context.cluster.problems() and context.since_fault.expect_healthy(within_s)
+    )
 
 
 def vips_of(context: ScenarioContext, service: str) -> list[str]:

@@ -192,7 +192,10 @@ class Scenario:
 
     @_step("then", Harm.INTERRUPTION)
     def expect_not_fenced(self, node: str | None = None, *, for_s: float | None = None) -> None:
-        """Expect that the last actions get no node fenced, or at least not `node`, also in the next `for_s`."""
+        """Expect that the last actions get no node fenced, or at least not `node`.
+
+        With `for_s`, expect that only until `for_s` from now, so that a later fencing may be expected next.
+        """
         fencing.expect_not_fenced(self._context, node and self.node(node), for_s)
 
     @_step("then", Harm.DOWNTIME)
@@ -275,7 +278,7 @@ class Scenario:
     @_step("then", Harm.NO_RECOVERY)
     def expect_recovery(self, *, within_s: float) -> None:
         """Expect that all members are online, and that all services run and answer."""
-        self._context.since_fault.expect_healthy(within_s)
+        ownership.expect_recovery(self._context, within_s)
 
     @_step("then")
     def expect_invariant(self, name: str) -> None:

@@ -12,6 +12,7 @@ from fenceline.model.event import (
     FaultHealed,
     PoweredOn,
     Request,
+    events_of,
     good_reply,
 )
 from fenceline.scenario.context import ScenarioContext
@@ -156,6 +157,18 @@ def answers(context: ScenarioContext, service: str, within_s: float) -> None:
         within_s,
         f"{service} answering, with steady reads and writes",
     )
+
+
+def expect_lasting_reply(
+    context: ScenarioContext, service: str, within_s: float, what: str, cls: type[Request], node: str | None = None
+) -> None:
+    """Assert a good reply of the class ``cls``, from ``node`` if given, after any outage that the faults cause."""
+    since_ns = context.moments.fault_injected_ns
+    context.since_fault.expect_event(good_reply(service, since_ns, node, cls), within_s, what)
+    context.wait_for_interruptions(within_s)
+    failures = (each for each in events_of(cls, context.run.log.events()) if each.service == service and not each.ok)
+    since_ns = max([since_ns, *(failure.sent_ns for failure in failures)])
+    context.since_fault.expect_event(good_reply(service, since_ns, node, cls), within_s, what)
 
 
 def outage_at_most(context: ScenarioContext, service: str, limit_s: float) -> None:

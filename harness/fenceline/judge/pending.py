@@ -19,6 +19,7 @@ from fenceline.judge.invariants.arp_announcements import pending_announcements
 from fenceline.judge.invariants.failback import missing_failbacks
 from fenceline.judge.invariants.lost_members import unfenced_losses
 from fenceline.judge.invariants.routed_clients import routed_downtime, routed_incidents, shared_times
+from fenceline.judge.timeline.causes import COMMAND
 from fenceline.judge.timeline.fault_records import FaultRecord, fault_records, faults_during, is_running_its_course
 from fenceline.judge.timeline.fencings import cut_replies, cut_requests, fencing_events, fencing_within_s
 from fenceline.judge.timeline.history import History, first
@@ -92,7 +93,7 @@ def pending_items(history: History, now_ns: int) -> list[PendingItem]:
     )
     items = (item for find in finders for item in find(history))
     items = (_with_host_delay(history, item, now_ns) for item in items)
-    return [*pending_effects(history, now_ns), *(item for item in items if item.due_ns > now_ns)]
+    return [*_pending_effects(history, now_ns), *(item for item in items if item.due_ns > now_ns)]
 
 
 def _with_host_delay(history: History, item: PendingItem, now_ns: int) -> PendingItem:
@@ -109,20 +110,20 @@ def _with_host_delay(history: History, item: PendingItem, now_ns: int) -> Pendin
     return replace(item, due_ns=item.due_ns + delay_ns + _BUDGET_MARGIN_NS) if delay_ns else item
 
 
-def pending_effects(history: History, now_ns: int) -> list[PendingItem]:
+def _pending_effects(history: History, now_ns: int) -> list[PendingItem]:
     """Return the effects that past faults may still have at ``now_ns``. Until they show, the cluster looks healthy."""
     items = (*_recent_faults(history), *_requested_fencings(history), *_recent_stops(history))
     return [item for item in items if item.due_ns > now_ns]
 
 
 def pending_interruptions(history: History, now_ns: int, until_ns: int) -> list[PendingItem]:
-    """Return ``pending_effects``, and the faults that may still interrupt a service that answers at ``now_ns``.
+    """Return the faults that may still show, or interrupt a service that answers at ``now_ns``.
 
     A fault that ends by itself counts until ``until_ns`` at most, because it may last for minutes.
     """
     timed = (replace(item, due_ns=min(item.due_ns, until_ns)) for item in _timed_faults(history))
     items = (*timed, *_unnoticed_faults(history))
-    return [*pending_effects(history, now_ns), *(item for item in items if item.due_ns > now_ns)]
+    return [*_pending_effects(history, now_ns), *(item for item in items if item.due_ns > now_ns)]
 
 
 def may_change_pending(event: Event, items: Collection[PendingItem]) -> bool:
@@ -152,13 +153,14 @@ def _timed_faults(history: History) -> Iterator[PendingItem]:
 def _unnoticed_faults(history: History) -> Iterator[PendingItem]:
     """Yield the lasting faults that affect a running service, until its interruption shows.
 
-    Healing such a fault before the cluster's monitors can have noticed it would prove nothing.
+    Healing such a fault before the cluster's monitors can have noticed it would prove nothing. What a command has
+    changed lasts too.
     """
     topology, impact_now = history.topology, impact_at(history, history.log_end_ns)
     lasting = [
         (ns, record)
         for ns, record in _injected_faults(history)
-        if record.span.end_ns == record.scheduled_end_ns == FOREVER
+        if record.span.end_ns == record.scheduled_end_ns == FOREVER or record.begin.fault == COMMAND
     ]
     for (injected_ns, record), name, node in product(lasting, topology.services, topology.service_nodes):
         # A fault that is tolerated so far has its impact once it has lasted long enough.

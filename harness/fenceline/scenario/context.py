@@ -12,7 +12,6 @@ from fenceline.cluster.cluster import Cluster
 from fenceline.core.clock import Clock
 from fenceline.core.errors import ClusterError, ClusterSilent, FaultError, FencelineError, Timeout
 from fenceline.judge.invariants.cluster_answers import status_timeout_s
-from fenceline.judge.pending import pending_interruptions
 from fenceline.machines.protocol import ForksMachines
 from fenceline.model.event import AWAITED, Event, FaultBegin, FaultUnconfirmed, Ready, Recovery, events_of
 from fenceline.model.load import load_with_overrides, stable_name
@@ -20,7 +19,7 @@ from fenceline.model.topology import Topology
 from fenceline.model.verdict import Judgement
 from fenceline.provision.on_demand import provisioned
 from fenceline.scenario.anchors import Anchors
-from fenceline.scenario.ending import heal_and_recover, reason_to_skip_recovery, settle, wait_for_fault_effects
+from fenceline.scenario.ending import heal_and_recover, reason_to_skip_recovery, settle, wait_for_interruptions
 from fenceline.scenario.faults import ScenarioFaults
 from fenceline.scenario.interim_judge import InterimJudge
 from fenceline.scenario.names import SECOND_TOPOLOGY
@@ -354,17 +353,16 @@ class ScenarioContext:
         return FaultError(reason)
 
     def settle(self) -> None:
-        """Wait until timed faults have run their course, and the cluster has had the time to react to all faults."""
+        """Wait until timed faults have run their course, and the cluster has had the time to react to all faults.
+
+        Call this before a check without a deadline, which would otherwise see the cluster as it was before the faults.
+        """
         settle(self.run.log, self.cluster.topology, self.cluster.progress)
 
-    def wait_for_fault_effects(self) -> None:
-        """Wait until the faults so far have had their effects. Call this before a step that asserts an outcome."""
-        wait_for_fault_effects(self.run.log, self.cluster.topology, self.progress)
+    def wait_for_interruptions(self, within: float, check: Callable[[], Any] = lambda: None) -> None:
+        """Wait until the cluster has noticed the faults, for a check with the deadline ``within`` that held at once.
 
-    def wait_for_interruptions(self, within: float) -> None:
-        """Like ``wait_for_fault_effects``, but also wait for the cluster's monitors to notice the faults.
-
-        Faults that end by themselves are waited for until ``within`` seconds after the last fault.
+        ``check`` repeats it whenever the cluster may have changed.
         """
-        find_pending = partial(pending_interruptions, until_ns=self.moments.last_fault_ns + round(within * 1e9))
-        wait_for_fault_effects(self.run.log, self.cluster.topology, self.progress, find_pending)
+        until_ns = self.moments.last_fault_ns + round(within * 1e9)
+        wait_for_interruptions(self.run.log, self.cluster.topology, self.progress, until_ns, check)

@@ -20,7 +20,7 @@ from fenceline.faults.admin.cluster_software import configuration_digests
 from fenceline.judge.pending import (
     PendingItem,
     may_change_pending,
-    pending_effects,
+    pending_interruptions,
     pending_items,
     recoveries_in_progress,
 )
@@ -128,20 +128,17 @@ def settle(
     return seconds
 
 
-def wait_for_fault_effects(
-    log: EventLog,
-    topology: Topology,
-    progress: Callable[[str], Any],
-    find_pending: Callable[[History, int], list[PendingItem]] = pending_effects,
+def wait_for_interruptions(
+    log: EventLog, topology: Topology, progress: Callable[[str], Any], until_ns: int, check: Callable[[], Any]
 ) -> None:
-    """Wait until the faults so far have had the effects that ``find_pending`` returns for a log and a time.
+    """Wait until the cluster has noticed the faults so far, and call ``check`` whenever it may have changed.
 
-    An assertion made earlier would see the cluster as it was before the faults: no fencing and no outage.
+    Unlike ``settle``, do not wait for its recovery, nor beyond ``until_ns`` for a fault that ends by itself.
     """
     waited_for: set[str] = set()
     while True:
         scan_start_s = log.clock.now()
-        pending = find_pending(History(log.complete_events(), topology), log.clock.now_ns())
+        pending = pending_interruptions(History(log.complete_events(), topology), log.clock.now_ns(), until_ns)
         if not pending:
             return
         for what in sorted({item.description for item in pending} - waited_for):
@@ -150,6 +147,7 @@ def wait_for_fault_effects(
         _wait_for_change(
             log, pending, scan_start_s, max(_MIN_SCAN_INTERVAL_S, 2 * (log.clock.now() - scan_start_s)), math.inf
         )
+        check()
 
 
 def _stopped_answering_since(log: EventLog, history: History) -> bool:

@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-from fenceline.model.event import FaultBegin, FaultHealed
+from fenceline.judge.timeline.causes import COMMAND
+from fenceline.model.event import FaultBegin, FaultHealed, HealthCheck
 from fenceline.observe.log import EventLog
 
 
@@ -68,13 +69,16 @@ class ReferenceTimes:
 
     @property
     def round_start_ns(self) -> int:
-        """Like ``when_steps_start_ns``, without the steps that heal the faults of an earlier round before a new one.
+        """Like ``when_steps_start_ns``, without earlier rounds. An action after a healing or a recovery begins a round.
 
-        In a loop, the healing and the next injection follow each other. A failback in between belongs to the healing.
+        A failover or a failback in an earlier round proves nothing about the last one.
         """
-        start_ns = self.when_steps_start_ns
-        actions = [event for event in self._log.events() if isinstance(event, FaultBegin | FaultHealed)]
-        actions = [event for event in actions if event.t_ns >= start_ns]
-        if actions and isinstance(actions[0], FaultHealed):
-            return next((event.t_ns for event in actions if isinstance(event, FaultBegin)), start_ns)
+        start_ns, has_ended = self.when_steps_start_ns, False
+        for event in [event for event in self._log.events() if event.t_ns >= start_ns]:
+            if isinstance(event, FaultBegin) and has_ended:
+                start_ns, has_ended = event.t_ns, False
+            elif isinstance(event, FaultHealed):
+                has_ended |= not str(event.id).startswith(COMMAND)  # a command is over as soon as it returns
+            elif isinstance(event, HealthCheck):
+                has_ended |= not event.problems
         return start_ns
