@@ -17,3 +17,41 @@ features/known_bad/leftovers.feature::test_with_failure_timeout_the_service_reco
 features/network/ipv6.feature::test_keepalived_keeps_an_ipv6_address_usable_after_two_masters_have_overlapped: >-
   scenario error: it expected two masters after a cut cable, but with this seed they overlapped for only 0.2 s, which is a
   normal VRRP handover. It now partitions the directors.
+apache-iscsi 5: >-
+  false alarm: Pacemaker was stopped on one node while its controller was killed again and again on the other, so no node
+  could start the service. The judge took the second node for eligible.
+apache-iscsi 10: >-
+  true finding: while no node reached the ping target, a node that rejoined had no ping attribute yet. The rule counts that
+  as connected, so the service moved to it for nothing.
+apache-iscsi 13: >-
+  true finding: Pacemaker was stopped on a node that had just joined. The DC waited 80 s for a lost probe, recorded it as
+  failed, and restarted the healthy service.
+gfs2-iscsi 15: >-
+  true finding: a hung node resumed before its dead fence device answered. When the two halves merged, it fenced the healthy
+  node.
+haproxy-keepalived 2: >-
+  true finding: in the baseline. Without fencing, a director whose keepalived hangs keeps the address beside its successor.
+haproxy-keepalived 6: >-
+  true finding: without fencing, a standby whose cables were cut had the address for 0.7 s, until it noticed the loss of its
+  link. No client could reach it.
+haproxy-keepalived 7: >-
+  true finding: the master's link flapped too fast for keepalived to hand the address over, and most requests failed for 25
+  s.
+haproxy-keepalived 8: >-
+  true finding: in the baseline. Without fencing, a director that gets no CPU time falls silent, but keeps the address.
+ha-nfs 9: >-
+  true finding: as in apache-iscsi 10, the service moved to a node that had no ping attribute yet.
+kvm-machines 7: >-
+  false alarm: the process table was exhausted while the node was booting, which killed Fenceline's own boot script, so
+  Pacemaker never started. The fault now waits for that script.
+kvm-machines 13: >-
+  true finding: a node that was stunned for longer than the token fenced its healthy peer when the two merged again.
+kvm-ocfs2 2: >-
+  false alarm: the preferred node hung while a guest was shutting down for its failback. The judge looked for such a fault
+  only from the end of the stop. It now looks from its start.
+ledger-drbd 5: >-
+  true finding: in the baseline. The monitor does not notice that the application hangs.
+ledger-iscsi 1: >-
+  true finding: as in the baseline, the monitor does not notice that the application hangs.
+ledger-iscsi 11: >-
+  true finding: as in apache-iscsi 10, the service moved to a node that had no ping attribute yet.

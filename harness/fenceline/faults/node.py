@@ -23,7 +23,7 @@ if TYPE_CHECKING:
 
 SILENCE_S = 1.0  # this much silence of the agent proves that the guest is not running
 #: Waits for the units that set a guest up. The wait is short, because another fault may block them.
-_AWAIT_SETUP = "timeout 20 sh -c 'while systemctl list-jobs --no-legend | grep -q fenceline; do sleep 0.5; done'"
+AWAIT_SETUP = "timeout 20 sh -c 'while systemctl list-jobs --no-legend | grep -q fenceline; do sleep 0.5; done'"
 
 
 def confirm_silent(cluster: ClusterHandle, node: str, seconds: float = SILENCE_S) -> None:
@@ -107,7 +107,7 @@ def wait_until_booted(cluster: ClusterHandle, node: str, extra_s: float = 0.0) -
     session = cluster.session(node)
     session.wait(extra_s + cluster.boot_deadline)
     if has_rebooted_during(cluster, node):
-        session.run(_AWAIT_SETUP, within=cluster.boot_deadline, check=False)
+        session.run(AWAIT_SETUP, within=cluster.boot_deadline, check=False)
 
 
 def is_up_after_boot(cluster: ClusterHandle, node: str) -> bool:

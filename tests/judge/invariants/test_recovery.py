@@ -420,3 +420,7 @@ def test_a_fencing_of_its_target_proves_a_level_that_only_the_fencer_knows(targe
     log = green().add(1, "scenario", B, "command", command=f"stonith_admin -r {target} -i 1 -v pdu", status=0)
     log.add(20, "guest", B, "fenced", target=A)
     assert closed(log).check("recovery").verdict is verdict
+
+
+def test_a_failback_is_one_even_if_its_target_hangs_during_the_stop():
+    assert judged("kvm-ocfs2-chaos-power-ca6bb7").verdict is Verdict.PASS

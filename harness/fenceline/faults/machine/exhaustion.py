@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING, Annotated, Any, ClassVar
 from fenceline.core.errors import FaultError, FencelineError
 from fenceline.faults.base import HasEffect, OnNode, TimeLimited, fault
 from fenceline.faults.claims import Claim, guest_claim
-from fenceline.faults.node import GuestFault, is_up_after_boot, prepare_for_heal, switch_on, wait_for_tick
+from fenceline.faults.node import AWAIT_SETUP, GuestFault, is_up_after_boot, prepare_for_heal, switch_on, wait_for_tick
 from fenceline.faults.parameters import Choice, Count, Percent, Seconds
 from fenceline.faults.step_text import StepText
 from fenceline.model import common_impacts
@@ -188,6 +188,8 @@ class ProcessExhaustion(TimeLimited, GuestFault):
         return common_impacts.node_exhausted(topology, self.node)
 
     def inject(self, cluster: ClusterHandle) -> None:
+        # If the node is booting, Fenceline's boot script would die, and nothing restarts it.
+        cluster.session(self.node).run(AWAIT_SETUP, within=cluster.boot_deadline, check=False)
         # Lower threads-max to 20, the kernel's minimum. The shell that restores it must already be running, and it
         # waits with `read -t` instead of sleep, because no process can be started meanwhile.
         self._run(

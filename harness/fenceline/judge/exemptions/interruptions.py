@@ -174,7 +174,8 @@ def failback(history: History, interruption: Interruption, used_ns: set[int]) ->
     """
     name, new_owner = interruption.service, interruption.new_owner
     domain = history.topology.services[name].domain
-    faults = [cause for cause in causes_of(history).faults if cause.span.start_ns in interruption.span]
+    move = Span(stop_begun_ns(history, interruption), interruption.span.end_ns)
+    faults = [cause for cause in causes_of(history).faults if cause.span.start_ns in move]
     preferred = [
         node for node in history.topology.preferred_nodes(name) if domain.prefers(node, interruption.old_owner)
     ]
