@@ -55,3 +55,52 @@ ledger-iscsi 1: >-
   true finding: as in the baseline, the monitor does not notice that the application hangs.
 ledger-iscsi 11: >-
   true finding: as in apache-iscsi 10, the service moved to a node that had no ping attribute yet.
+lvs-keepalived 0: >-
+  true finding: in the baseline. Without fencing, a standby that misses heartbeats takes the address too.
+lvs-keepalived 1: >-
+  true finding: in the baseline. Both directors drop the address while their heartbeat links are down.
+lvs-keepalived 3: >-
+  true finding: in the baseline. Without fencing, a standby that misses heartbeats takes the address too.
+lvs-keepalived 5: >-
+  true finding: in the baseline. Without fencing, a standby that misses heartbeats takes the address too.
+lvs-keepalived 8: >-
+  true finding: in the baseline. Both directors drop the address while their heartbeat links are down.
+mariadb-galera 4: >-
+  true finding: a fence loop. The data disk is still full after the reboot, so the agent's demote fails again.
+mysql-drbd-heartbeat 2: >-
+  true finding: in the baseline. Without fencing, a paused node resumes beside its successor.
+mysql-drbd-heartbeat 3: >-
+  true finding: DRBD 8.4 could not create a thread while the process table was full, and never received acknowledgements
+  again. Each resync then stalled the writes for 14 s.
+mysql-drbd-heartbeat 6: >-
+  true finding: in the baseline. Without fencing, a paused node resumes beside its successor.
+mysql-drbd-heartbeat 7: >-
+  true finding: the primary lost its link while its own disk was still inconsistent, and MariaDB died. Heartbeat does not
+  monitor its resources, so nothing moved or restarted it.
+mysql-drbd-heartbeat 10: >-
+  true finding: in the baseline. Without fencing, a paused node resumes beside its successor.
+mysql-drbd-heartbeat 12: >-
+  true finding: IPaddr2 reported a successful stop, but left the address on an interface that was down. Both nodes answered
+  for it when the interface came up.
+mysql-drbd-heartbeat 14: >-
+  true finding: Heartbeat could not fork when it was to take over, and never tried again.
+mysql-drbd-heartbeat 15: >-
+  true finding: MariaDB died when the last replica's disk failed. Heartbeat does not monitor its resources, so nothing
+  restarted it.
+mysql-iscsi 4: >-
+  true finding: the start had failed on one node when the other was shut down. The cluster tried again only after its
+  failure-timeout, too late for the budget.
+pgsql-iscsi 3: >-
+  true finding: a short storage outage made the start fail on both nodes. The cluster tried again only after its
+  failure-timeout, which is longer than the budget.
+pgsql-patroni 1: >-
+  true finding: when the primary's clock was set back by 60 s, Patroni's loop slept for that long, and the watchdog reset
+  the node.
+pgsql-patroni 4: >-
+  harness error: Patroni refused to end its pause on a member that had only just resumed, and Fenceline did not try again.
+  It does now.
+pgsql-patroni 11: >-
+  true finding: while the primary's clock jumped by 120 s, its health check failed, and it dropped the address for 4.6 s.
+pgsql-patroni 15: >-
+  false alarm: near-quorum waited 60 s for a membership that etcd does not report without quorum, and the cluster was blamed
+  for that outage. It now accepts an empty one there.

@@ -2,11 +2,14 @@
 
 from __future__ import annotations
 
+from types import SimpleNamespace
+
 import pytest
 
 from fenceline.core.errors import FaultError
 from fenceline.faults import make_fault
 from fenceline.faults.storage.drbd import is_in_sync, repair_split_brain
+from fenceline.machines.protocol import Power
 from fenceline.model.load import load_topology, load_with_overrides
 from tests.fakes import make_cluster
 
@@ -126,6 +129,14 @@ def test_split_brain_repair_discards_the_victims_changes(cluster):
         fault("drbd-split-brain").confirm_healed(cluster)
     cluster.drbd[SECOND]["connection"] = "Connected"
     assert fault("drbd-split-brain").confirm_healed(cluster)
+
+
+@pytest.mark.parametrize("name", ["power-off", "shutdown"])
+def test_no_resync_is_awaited_while_another_fault_keeps_the_peer_down(cluster, name):
+    cluster.machines[SECOND].state = Power.OFF
+    cluster.faults = SimpleNamespace(active=[SimpleNamespace(fault=make_fault(name, node=SECOND))])
+    with pytest.raises(FaultError, match=f"{name} keeps node2 down"):
+        fault("drbd-disk-failure", FIRST).confirm_healed(cluster)
 
 
 def test_primary_cannot_be_the_victim(cluster):

@@ -461,20 +461,21 @@ class NearQuorum(OnCluster, _SoftwareFault):
     def _wait_for_membership(self, cluster: ClusterHandle, running: Sequence[str]) -> None:
         """Wait until each node in ``running`` reports exactly these nodes as members, and the matching quorum state."""
         majority = len(cluster.topology.cluster_nodes) // 2 + 1
+        is_quorate = len(running) >= majority
+        # Without quorum, etcd does not tell who the members are.
+        views = [set(running)] if is_quorate or cluster.topology.stack.on_corosync else [set(running), set()]
 
         def is_settled() -> bool:
             reports = [cluster.agents.quorum_of(node) for node in running]
             return all(
-                report is not None
-                and set(report["members"]) == set(running)
-                and report["quorate"] is (len(running) >= majority)
+                report is not None and set(report["members"]) in views and report["quorate"] is is_quorate
                 for report in reports
             )
 
         cluster.poll(
             is_settled,
             60,
-            f"{', '.join(running)} to see each other and {'' if len(running) >= majority else 'no '}quorum",
+            f"{', '.join(running)} to see each other and {'' if is_quorate else 'no '}quorum",
             CommandIgnored,
         )
 

@@ -2,11 +2,12 @@
 
 from __future__ import annotations
 
+import contextlib
 from dataclasses import dataclass
 from functools import partial
 from typing import TYPE_CHECKING, Any, ClassVar, cast
 
-from fenceline.core.errors import FaultError
+from fenceline.core.errors import FaultError, FencelineError
 from fenceline.faults.base import OnCluster, fault
 from fenceline.faults.claims import Claim, guest_claim
 from fenceline.faults.node import is_up_after_boot
@@ -60,7 +61,13 @@ class PatroniPaused(OnCluster):
         return self._await_paused(cluster, True)
 
     def heal(self, cluster: ClusterHandle) -> None:
-        self._set_paused(cluster, False)
+        def is_accepted() -> bool:
+            with contextlib.suppress(FencelineError):  # a member that has just returned may not reach etcd yet
+                self._set_paused(cluster, False)
+                return True
+            return False
+
+        cluster.poll(is_accepted, _QUORUM_TIMEOUT_S, "Patroni to accept the end of its pause", FaultError)
 
     def confirm_healed(self, cluster: ClusterHandle) -> dict[str, Any]:
         return self._await_paused(cluster, False)

@@ -203,7 +203,8 @@ class _ReplicaFault(OnNode):
         def has_synced() -> bool:
             # A fault that keeps a member down may be healed only after this one. Healing is tried again then.
             for active in cluster.faults.active if cluster.faults else ():
-                for node in sorted(active.fault.impact(cluster.topology).lost & set(cluster.topology.cluster_nodes)):
+                down = active.fault.impact(cluster.topology).unavailable
+                for node in sorted(down.intersection(cluster.topology.cluster_nodes)):
                     if not cluster.is_running(node):
                         raise FaultError(f"{self.resource} can't resync while {active.fault.name} keeps {node} down")
             return is_in_sync(cluster, self.resource)
