@@ -6,6 +6,7 @@ moves no deadline. If waiting for host CPUs could explain a missed deadline, the
 
 from __future__ import annotations
 
+import re
 from collections.abc import Callable
 from typing import TYPE_CHECKING
 
@@ -183,7 +184,7 @@ class TimedAssertions:
             self._cluster.waits.healthy(max(0.0, within - first_check_s))
         except ClusterError as error:
             raise self._timeout_error(
-                error.message,
+                re.sub(r"after [\d.]+ s", f"after {self._elapsed_s():.1f} s", error.message, count=1),  # since the fault
                 within,
                 self._condition_waiter(lambda: not self._cluster.problems(), "the cluster is healthy"),
             ) from error

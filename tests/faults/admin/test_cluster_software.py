@@ -252,6 +252,15 @@ def test_near_quorum_detects_a_wrong_quorum(systemd_cluster, monkeypatch, report
     assert seen == [is_correct]
 
 
+@pytest.mark.parametrize(("name", "is_settled"), [("pgsql-patroni", True), ("web-iscsi-3", False)])
+def test_only_corosync_must_name_its_members_without_quorum(name, is_settled):
+    topology, seen = load_topology(name), []
+    agents = SimpleNamespace(quorum_of=lambda node: {"quorate": False, "members": []})
+    cluster = SimpleNamespace(topology=topology, agents=agents, poll=lambda condition, *_: seen.append(condition()))
+    make_fault("near-quorum")._wait_for_membership(cluster, topology.cluster_nodes[:1])
+    assert seen == [is_settled]
+
+
 def test_corrupted_configuration_is_confirmed_and_healed(systemd_cluster):
     active = systemd_cluster.faults.inject(make_fault("configuration-spoilt", node=NODE, service="web"))
     systemd_cluster.deaf = {NODE}
