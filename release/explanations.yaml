@@ -99,6 +99,7 @@ pgsql-patroni 1: >-
 pgsql-patroni 4: >-
   harness error: Patroni refused to end its pause on a member that had only just resumed, and Fenceline did not try again.
   It does now.
+  The replay is over budget: the failover came 64 s after a replica's clock was set back by 60 s, as in pgsql-patroni 1.
 pgsql-patroni 11: >-
   true finding: while the primary's clock jumped by 120 s, its health check failed, and it dropped the address for 4.6 s.
 pgsql-patroni 15: >-
