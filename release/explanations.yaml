@@ -18,8 +18,8 @@ features/network/ipv6.feature::test_keepalived_keeps_an_ipv6_address_usable_afte
   scenario error: it expected two masters after a cut cable, but with this seed they overlapped for only 0.2 s, which is a
   normal VRRP handover. It now partitions the directors.
 apache-iscsi 5: >-
-  false alarm: Pacemaker was stopped on one node while its controller was killed again and again on the other, so no node
-  could start the service. The judge took the second node for eligible.
+  true finding: Pacemaker started on a healthy node while the other node's controller was killed again and again. It stayed in
+  the election for more than 100 s, and neither fenced that node nor started the service.
 apache-iscsi 10: >-
   true finding: while no node reached the ping target, a node that rejoined had no ping attribute yet. The rule counts that
   as connected, so the service moved to it for nothing.

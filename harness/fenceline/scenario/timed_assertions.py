@@ -183,8 +183,9 @@ class TimedAssertions:
         try:
             self._cluster.waits.healthy(max(0.0, within - first_check_s))
         except ClusterError as error:
+            # The message has only what was left of the time.
             raise self._timeout_error(
-                re.sub(r"after [\d.]+ s", f"after {self._elapsed_s():.1f} s", error.message, count=1),  # since the fault
+                re.sub(r"after [\d.]+ s", f"after {self._elapsed_s():.1f} s", error.message, count=1),
                 within,
                 self._condition_waiter(lambda: not self._cluster.problems(), "the cluster is healthy"),
             ) from error

@@ -896,14 +896,6 @@ def test_a_node_that_is_off_cannot_take_over_even_if_its_fault_was_not_confirmed
     assert outage(log, 22.2, node=A).check("failover budget").verdict is verdict
 
 
-@pytest.mark.parametrize(("name", "is_exempt"), [("daemon-respawn-loop", True), ("daemon-kill", False)])
-def test_a_node_whose_controller_keeps_dying_cannot_take_over(web, name, is_exempt):
-    dying = make_fault(name, node=B, daemon="pacemaker-controld").impact(web)
-    stopped = make_fault("component-stop", node=A, component="pacemaker").impact(web)
-    assert bool(exemption_reason(web, "web", dying | stopped)) is is_exempt
-    assert not exemption_reason(web, "web", dying)
-
-
 @pytest.mark.xfail(strict=True, raises=AssertionError, reason="the faults do not say that nothing restarts it there")
 @pytest.mark.parametrize("name", ["service-hang", "service-kill"])
 def test_keepalived_needs_the_standby_while_its_application_is_dead(name):

@@ -208,9 +208,7 @@ class DaemonRespawnLoop(GuestFault):
         return f"/run/fenceline-respawn-{self.daemon}.pid"
 
     def impact(self, topology: Topology) -> Impact:
-        once = common_impacts.daemon_failed(topology, self.node, self.daemon)
-        # Unlike after a single death, the node can start nothing until it is fenced.
-        return common_impacts.node_exhausted(topology, self.node) if once.victims else once
+        return common_impacts.daemon_failed(topology, self.node, self.daemon)
 
     def claims(self, topology: Topology) -> frozenset[Claim]:
         return frozenset({guest_claim(f"the daemon {self.daemon}", self.node)})
