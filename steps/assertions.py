@@ -235,7 +235,8 @@ def rejoins(context: ScenarioContext, node: str, seconds: str) -> None:
     def problem() -> str:
         if not cluster.is_running(name):
             return "it is not running"
-        if not (cluster.agents.quorum_of(name) or {"quorate": not has_vote})["quorate"]:
+        view = cluster.agents.quorum_of(name)
+        if (has_vote and not view) or (view and not view["quorate"]):
             return "it has no quorum"
         # Pacemaker lists a node as online and pending while only its Corosync runs.
         online = (member.name for member in cluster.state().members if member.online and not member.pending)

@@ -51,7 +51,7 @@ def expect_fenced(context: ScenarioContext, node: str | None, within_s: float) -
 
 
 def expect_not_fenced(context: ScenarioContext, node: str | None, for_s: float | None) -> None:
-    """Require that the last When steps do not get ``node``, or any node, fenced, at all or in the next ``for_s``."""
+    """Require that the last When steps get no node fenced, or not ``node``. ``for_s`` limits the wait."""
     if for_s is None:
         context.settle()
     context.since_when_steps.expect_no_event(_fencing_of(context, node), for_s or 0.0, f"{node or 'a node'} was fenced")

@@ -360,9 +360,9 @@ class ScenarioContext:
         settle(self.run.log, self.cluster.topology, self.cluster.progress)
 
     def wait_for_interruptions(self, within: float, check: Callable[[], Any] = lambda: None) -> None:
-        """Wait until the cluster has noticed the faults, for a check with the deadline ``within`` that held at once.
+        """Wait until the cluster has noticed the faults, and call ``check`` whenever it may have changed.
 
-        ``check`` repeats it whenever the cluster may have changed.
+        Faults that end by themselves are waited for until ``within`` seconds after the last fault.
         """
         until_ns = self.moments.last_fault_ns + round(within * 1e9)
         wait_for_interruptions(self.run.log, self.cluster.topology, self.progress, until_ns, check)

@@ -183,7 +183,7 @@ class TimedAssertions:
         try:
             self._cluster.waits.healthy(max(0.0, within - first_check_s))
         except ClusterError as error:
-            # The message has only what was left of the time.
+            # The message counts from the start of this wait, but the deadline counts from the fault.
             raise self._timeout_error(
                 re.sub(r"after [\d.]+ s", f"after {self._elapsed_s():.1f} s", error.message, count=1),
                 within,

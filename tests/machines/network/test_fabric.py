@@ -24,7 +24,7 @@ from fenceline.faults.base import FaultControl
 from fenceline.faults.provisioned import PROVISIONED
 from fenceline.host import namespace, rootless
 from fenceline.host.namespace import remove_namespace
-from fenceline.journal.journal import Journal, open_entries
+from fenceline.journal.journal import Journal, open_entries, state_dir
 from fenceline.machines.network.fabric import Fabric
 from fenceline.model.addressing import address, mac
 from fenceline.model.load import load_topology
@@ -397,3 +397,9 @@ def test_packet_sockets_are_made_in_one_place():
         "fenceline.attach.programs.vrrp_adverts",  # runs on an attached node
         "fenceline.machines.network.sockets",
     ]
+
+
+@pytest.mark.xfail(strict=True, raises=AssertionError, reason="its journal is in the test's temporary folder")
+def test_reap_can_find_the_fabric_of_a_test_that_is_killed(tmp_path):
+    with real_fabric(load_topology("web-iscsi"), tmp_path) as fabric:
+        assert any(fabric.namespace in path.read_text() for path in (state_dir() / "journal").glob("*.jsonl"))
