@@ -426,3 +426,45 @@ def test_commands_of_the_resource_level(command, values):
 def test_a_call_of_crm_among_plain_statements_does_not_hide_them(call):
     root = parse_crm(NoteCollector(), Source("crm.txt", f"primitive r Dummy\ngroup g r\n{call}\n"))
     assert [element.get("id") for element in root.walk() if element.get("id")] == ["g", "r"]
+
+
+def _crm_resources(text: str):
+    (resources,) = (
+        each for each in parse_crm(NoteCollector(), source("crm", text)).children if each.tag == "resources"
+    )
+    return {resource.get("id"): resource for resource in resources.children}
+
+
+@pytest.mark.parametrize(
+    ("change", "members"),
+    [
+        ("add z", "xyz"),
+        ("add z before y", "xzy"),
+        ("add z after x", "xzy"),
+        ("add z before x", "zxy"),
+        ("remove x", "y"),
+    ],
+)
+def test_modgroup_changes_the_members_of_a_group(change, members):
+    resources = _crm_resources(f"{ADDRESSES}group g x y\nmodgroup g {change}\n")
+    assert "".join(member.get("id") for member in resources.pop("g").children) == members
+    assert set(resources) == set("xyz") - set(members)
+
+
+def test_monitor_and_set_change_an_earlier_primitive():
+    topology, _ = adopted(source("crm", f"{NODES}{ADDRESSES}monitor x 7s:20s\nset x.ip 192.168.50.99\n"))
+    vip = topology.services["x"].vip
+    assert (str(vip.address), vip.monitor) == ("192.168.50.99", 7)
+
+
+@pytest.mark.parametrize(
+    "statement", ["monitor w 7s", "set w.ip 1", "modgroup x add y", "modgroup g add w", "modgroup g add z after w"]
+)
+def test_a_change_of_an_unknown_resource_is_refused_with_its_line(statement):
+    with pytest.raises(FencelineError, match="crm:5"):
+        _crm_resources(f"{ADDRESSES}group g x y\n{statement}\n")
+
+
+def test_pcs_quorum_update_changes_the_votes():
+    topology, _ = adopted(source("p.sh", f"{SETUP}pcs quorum update wait_for_all=0\n"))
+    assert topology.stack.quorum.wait_for_all is False

@@ -214,15 +214,10 @@ class _Parser:
         if resource is None:
             raise self._error(line, f"{words[2]} was not found")
         origin.children = [child for child in origin.children if child is not resource]
-        anchor = next(
-            (
-                index
-                for index, child in enumerate(destination.children)
-                if len(words) == 5 and child.get("id") == words[4]
-            ),
-            None,
-        )
-        position = len(destination.children) if anchor is None else anchor + (words[3] == "after")
+        members = [child.get("id") for child in destination.children]
+        if len(words) == 5 and words[4] not in members:
+            raise self._error(line, f"{words[4]} is not in {words[0]}")
+        position = members.index(words[4]) + (words[3] == "after") if len(words) == 5 else len(members)
         destination.children.insert(position, resource)
 
     def _set_value(self, words: list[str], line: int) -> None:
