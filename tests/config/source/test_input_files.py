@@ -264,3 +264,9 @@ def test_corrupt_archive_gives_one_error(name, raw, tmp_path):
     (tmp_path / name).write_bytes(raw)
     with pytest.raises(FencelineError, match=f"{name}: the archive cannot be read"):
         read_input_files([str(tmp_path / name)])
+
+
+def test_a_document_is_refused_with_a_remedy():
+    page = Source("README.md", f"# Our cluster\n\n```\n{CRM}```\n")
+    with pytest.raises(FencelineError, match=r"README\.md is a document: copy the commands"):
+        classify_sources([page])

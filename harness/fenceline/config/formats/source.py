@@ -94,21 +94,6 @@ class SplicedSource(Source):
         return Location.of(self.locations[line - 1] if 0 < line <= len(self.locations) else self.name)
 
 
-@dataclass(frozen=True, slots=True)
-class UnusableDocument(Source):
-    """A document from which no configuration can be extracted, for the given ``reason``."""
-
-    reason: str
-
-
-@dataclass(frozen=True, slots=True)
-class DocumentExcerpt(SplicedSource):
-    """Code blocks extracted from the document ``page``, where they begin at ``start_lines``."""
-
-    page: str
-    start_lines: tuple[int, ...]
-
-
 @contextmanager
 def oversized_numbers_explained(sources: Sequence[Source]) -> Iterator[None]:
     """Blame a failed calculation in the block on a number of a hundred digits or more, if ``sources`` have one.

@@ -7,7 +7,7 @@ from dataclasses import dataclass
 from pathlib import PurePosixPath
 
 from fenceline.config.formats.shell.transcripts import HISTORY_PREFIX
-from fenceline.config.formats.source import DocumentExcerpt, Source, UnusableDocument
+from fenceline.config.formats.source import Source
 from fenceline.config.formats.xml_tree import parse_xml
 from fenceline.core.errors import FencelineError
 
@@ -204,12 +204,8 @@ def detect_kind(source: Source) -> FileKind:
     if not source.text.strip():
         raise FencelineError(f"{source.name} is empty")
     if is_document(source):
-        description = f"a document that {source.reason}" if isinstance(source, UnusableDocument) else "a document"
         raise UnrecognisedError(
-            source.name,
-            description,
-            ": copy the commands or the configuration "
-            f"{'of one cluster ' if isinstance(source, UnusableDocument) else ''}into a separate file",
+            source.name, "a document", ": copy the commands or the configuration into a separate file"
         )
     text = _without_comments(source.text)
     if source.text.startswith("#!"):
@@ -291,7 +287,7 @@ def is_cluster_file(source: Source, kind: FileKind, alone: bool = False) -> bool
         return False  # e.g. service.d/pcmk, which supplements corosync.conf
     has_usual_name = kind.name in PurePosixPath(source.name).name.lower()
     is_convincing = kind.name not in _WEAK_KINDS or has_usual_name
-    return alone or isinstance(source, DocumentExcerpt) or is_convincing
+    return alone or is_convincing
 
 
 def _matches_enough_lines(kind: FileKind, source: Source, text: str) -> bool:

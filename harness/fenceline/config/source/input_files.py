@@ -10,7 +10,6 @@ from pathlib import PurePosixPath
 
 from fenceline.config.formats.source import Source, SplicedSource
 from fenceline.config.source.archives import NoText, read_sources
-from fenceline.config.source.extraction.documents import extract_code_blocks
 from fenceline.config.source.extraction.written_files import CIB_KINDS, add_written_files
 from fenceline.config.source.file_kinds import FILE_KINDS, UnrecognisedError, detect_kind, is_cluster_file
 from fenceline.core.errors import FencelineError
@@ -110,7 +109,7 @@ def classify_sources(sources: Sequence[Source]) -> list[InputFile]:
     """
     classified: list[tuple[Source, str]] = []
     first_error: FencelineError | None = None
-    for source in extract_code_blocks(add_written_files(sources)):
+    for source in add_written_files(sources):
         if isinstance(source, NoText):
             classified.append((source, NO_TEXT))
             continue

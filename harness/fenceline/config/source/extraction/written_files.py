@@ -4,13 +4,12 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterator, Sequence
-from dataclasses import replace
 from pathlib import PurePosixPath
 
 from fenceline.config.formats.limits import InputLimitError
 from fenceline.config.formats.shell.interpreter import interpret_script, show_unknown
 from fenceline.config.formats.shell.variables import UNKNOWN, Status
-from fenceline.config.formats.source import DocumentExcerpt, Source, SplicedSource
+from fenceline.config.formats.source import Source, SplicedSource
 from fenceline.config.source.file_kinds import detect_kind, is_cluster_file, is_document, is_script
 from fenceline.core.errors import FencelineError
 
@@ -56,13 +55,13 @@ def add_written_files(sources: Sequence[Source]) -> list[Source]:
             written
             for source in sources
             if not is_document(source)
-            for name, written in files_written_by(source)
+            for name, written in _files_written_by(source)
             if name not in given
         ),
     ]
 
 
-def files_written_by(script: Source) -> Iterator[tuple[str, Source]]:
+def _files_written_by(script: Source) -> Iterator[tuple[str, Source]]:
     """Yield (name, file) for each cluster file that ``script`` writes. Yield nothing if it is not a script."""
     if not is_script(script):
         return
@@ -87,7 +86,4 @@ def files_written_by(script: Source) -> Iterator[tuple[str, Source]]:
         base_name = re.sub(r"-\d+$", "", name)  # remove the number that _WrittenFiles adds
         locations = tuple(script.at(line) for line, _ in lines)
         unknown = tuple((number, name) for number, (_, text) in enumerate(lines, 1) for name in UNKNOWN.findall(text))
-        if isinstance(script, DocumentExcerpt):
-            yield base_name, replace(script, name=written.name, text=written.text, locations=locations, unknown=unknown)
-        else:
-            yield base_name, SplicedSource(written.name, written.text, locations, unknown=unknown)
+        yield base_name, SplicedSource(written.name, written.text, locations, unknown=unknown)
