@@ -4,9 +4,9 @@ from __future__ import annotations
 
 import pytest
 
-from fenceline.judge.pending import PendingItem, detection_s, may_change_pending, pending_items
+from fenceline.judge.pending import PendingItem, detection_s, may_change_pending, pending_changes, pending_items
 from fenceline.judge.timeline.history import History
-from fenceline.model.load import load_topology, parse_topology
+from fenceline.model.load import load_topology, load_with_overrides, parse_topology
 from tests.judge.logs import SAN, VIP, A, B, Log, farm, green, ns, topology
 
 #: The two nodes cannot reach each other.
@@ -384,3 +384,46 @@ def test_a_slow_takeover_in_a_split_without_fencing_is_waited_for():
     assert not is_pending(split())
     assert not is_pending(starting().off(11, A))
     assert not is_pending(starting().mount(12.5, B).vip(12.6, B).listen(12.7, B))
+
+
+def failed_over_and_healed() -> Log:
+    """Return a log in which web has moved from rs-01, which is switched on again at 20 s."""
+    log = add_fault(base(), 5, "power-off", A, healed=20, lost=[A]).off(5.01, A, "power_off").quorum(6, B, True, B)
+    log.mount(8, B).vip(8, B).listen(8, B).arp(8.1, B, "gratuitous").good(0, 5, A).good(8, 70, B)
+    return log.power(19, A, "on").agent(19.9, A).quorum(20, A, False)
+
+
+def test_a_repaired_member_gets_time_to_return_and_to_take_its_service_back():
+    log = failed_over_and_healed()
+    assert pending_at(log, 35) == [("the return of rs-01", 60.0)]
+    assert pending_at(log, 61) == []
+    log.quorum(40, A, True, A, B).quorum(40, B, True, A, B)
+    ((what, due),) = pending_at(log, 41)
+    assert what == "a possible failback of web" and due == 42 + log.topology.stack.placement_s(log.topology, "web")
+
+
+def test_a_failback_may_follow_the_end_of_a_resynchronisation():
+    log = failed_over_and_healed().quorum(22, A, True, A, B)
+    log.add(23, "guest", A, "drbd.disk", replication="SyncTarget").add(50, "guest", A, "drbd.disk", disk="UpToDate")
+    assert [len(pending_at(log, at)) for at in (45, 52, 65)] == [1, 1, 0]
+
+
+def test_nothing_is_left_to_wait_for_when_the_service_is_back():
+    log = failed_over_and_healed().quorum(22, A, True, A, B)
+    log.listen(23, B, False).vip(23, B, False).mount(23, B, False).mount(23.1, A).vip(23.1, A).listen(23.1, A)
+    assert not any("failback" in what for what, _ in pending_at(log, 24))
+
+
+def test_a_state_is_watched_for_a_failback_only_until_shortly_before_its_deadline():
+    history = History([event for event in failed_over_and_healed().events if event.t_ns <= ns(21)], topology())
+    assert max(item.due_ns for item in pending_changes(history, ns(21), until_ns=ns(30))) == ns(29)
+
+
+def test_the_time_for_a_failback_follows_the_settings():
+    def placement_s(name: str, changes: dict) -> float:
+        topology = load_with_overrides(name, (), changes, "the test")
+        return topology.stack.placement_s(topology, next(iter(topology.services)))
+
+    assert placement_s("haproxy-keepalived", {"stack": {"preempt_delay": "15s"}}) > 15
+    assert placement_s("ledger-drbd", {"storage": {"drbd": [{"name": "r0", "monitor": "31s"}]}}) == 31
+    assert placement_s("pgsql-patroni", {}) == 0

@@ -28,7 +28,8 @@ This page lists every step that a scenario can use, by topic. Words in capitals 
   how long it took. A `When` step that describes a state, such as `the replica is 10 blocks behind within 30 seconds`,
   does not cause that state. It only waits for it.
 - **Without a deadline**, a `Then` step about the nodes first waits until timed faults are over and the cluster has
-  reacted. That can take a monitor interval, so put steps with a short deadline first.
+  reacted. That can take a monitor interval, so put steps with a short deadline first. After a heal, the reaction
+  includes the node's return and the time in which a service could move back, such as `preempt_delay`.
 - **Negative assertions**, such as `nobody is fenced` and `was not interrupted`, cover the time since the start of the
   preceding group of `When` steps, even if faults were healed meanwhile.
 - **[Verdicts](../explanation/judging.md):** a `Then` step that does not hold gives FAIL. A fault without effect gives
@@ -115,7 +116,8 @@ _TOPICS = {
     "deadline.",
     _CLUSTER: "",
     _STATE: "These steps look at the nodes after the cluster has reacted to the faults so far. Without a deadline they "
-    "first wait for a failover and for the end of timed faults. `has the VIP` also requires that no other node has it. "
+    "first wait for a failover, a failback and the end of timed faults. With one, the state must be reached in time, "
+    "and last while the cluster reacts, up to the deadline. `has the VIP` also requires that no other node has it. "
     "A node that hangs still holds its VIP and mounts, and one that is off holds nothing. The cluster has quorum if "
     "a running member has.",
     _INVARIANTS: "All [invariants](invariants.md) are checked in every scenario. These steps check one of them at a "

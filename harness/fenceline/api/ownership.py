@@ -48,7 +48,7 @@ def expect_state(context: ScenarioContext, within_s: float | None, what: str, pr
         expect_no_problem(context, within_s, what, problem)
 
     if within_s is not None:
-        context.wait_for_interruptions(within_s, check_again)
+        context.wait_for_changes(within_s, check_again)
 
 
 def expect_recovery(context: ScenarioContext, within_s: float) -> None:

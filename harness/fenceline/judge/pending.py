@@ -9,8 +9,9 @@ from __future__ import annotations
 from collections.abc import Collection, Iterator
 from dataclasses import dataclass, replace
 from functools import reduce
-from itertools import product
+from itertools import pairwise, product
 from operator import or_
+from typing import cast
 
 from fenceline.core.clock import SECOND
 from fenceline.judge.check_results import TimeLimit
@@ -29,11 +30,12 @@ from fenceline.judge.timeline.incidents import incidents, incidents_of
 from fenceline.judge.timeline.intervals import FOREVER, Ended, Span, to_ns
 from fenceline.judge.timeline.node_states import OFF, ON
 from fenceline.judge.timeline.outages import ownership_outages
-from fenceline.judge.timeline.ownership import ownership_intervals
+from fenceline.judge.timeline.ownership import owner_at, ownership_intervals
 from fenceline.judge.timeline.requests import availability_requests, is_lost
 from fenceline.judge.timeline.resources import serves_clients, vip_key
 from fenceline.model.event import (
     AgentStart,
+    DrbdDisk,
     Event,
     Expectation,
     HostWait,
@@ -61,6 +63,8 @@ from fenceline.model.verdict import Incident
 VISIBLE_AFTER_NS = 3 * SECOND // 2
 #: The harness waits this much longer than a budget, so that no error bound leaves the result open.
 _BUDGET_MARGIN_NS = SECOND // 2
+#: A step stops watching a state this long before its deadline, so that the next step can have the same deadline.
+_NEXT_STEP_NS = SECOND
 #: The time that the cluster stack needs from losing a node to its first action, in addition to its own timers.
 _FIRST_ACTION_S = 2.0
 #: The time from a guest's first instruction until its cluster stack runs. It is longer on a busy host.
@@ -89,7 +93,7 @@ def pending_items(history: History, now_ns: int) -> list[PendingItem]:
     """Return what is pending at ``now_ns``, the end of ``history``. The list is empty if everything has settled."""
     finders = (
         *(_timed_faults, _unnoticed_faults, _fence_loop, _unfenced_takeovers, _restarted_directors),
-        *(_unanswered_services, _open_outages, _remote_connections, _open_checks),
+        *(_unanswered_services, _open_outages, _remote_connections, _open_checks, _returning_members, _failbacks),
     )
     items = (item for find in finders for item in find(history))
     items = (_with_host_delay(history, item, now_ns) for item in items)
@@ -126,6 +130,14 @@ def pending_interruptions(history: History, now_ns: int, until_ns: int) -> list[
     return [*_pending_effects(history, now_ns), *(item for item in items if item.due_ns > now_ns)]
 
 
+def pending_changes(history: History, now_ns: int, until_ns: int) -> list[PendingItem]:
+    """Like ``pending_interruptions``, and also the failovers and failbacks that may change a state by ``until_ns``."""
+    finders = _unanswered_services, _open_outages, _returning_members, _failbacks
+    last_ns = until_ns - _NEXT_STEP_NS
+    items = (replace(item, due_ns=min(item.due_ns, last_ns)) for find in finders for item in find(history))
+    return [*pending_interruptions(history, now_ns, until_ns), *(item for item in items if item.due_ns > now_ns)]
+
+
 def may_change_pending(event: Event, items: Collection[PendingItem]) -> bool:
     """Return whether ``event`` may have closed one of ``items`` or opened another."""
     if not isinstance(event, Request):
@@ -142,6 +154,10 @@ def _injected_faults(history: History) -> list[tuple[int, FaultRecord]]:
     """Return (time of injection, fault) for each fault that is not known to have had no effect."""
     records = (record for record in fault_records(history) if not record.unconfirmed)
     return [(record.injected_ns, record) for record in records if record.injected_ns is not None]
+
+
+def _unhealed_impact(history: History) -> Impact:
+    return reduce(or_, (record.impact for _, record in _injected_faults(history) if not record.healed_ns), Impact())
 
 
 def _timed_faults(history: History) -> Iterator[PendingItem]:
@@ -241,7 +257,7 @@ def _fence_loop(history: History) -> Iterator[PendingItem]:
     topology = history.topology
     if not topology.stack.on_corosync or topology.stack.quorum.wait_for_all or topology.fencing.action != "reboot":
         return
-    impact = reduce(or_, (record.impact for _, record in _injected_faults(history) if not record.healed_ns), Impact())
+    impact = _unhealed_impact(history)
     fenced = [event for event in fencing_events(history) if event.node in partition_victims(topology, impact)]
     if len(fenced) == 1 and has_quorum(topology, impact, frozenset({fenced[0].node})):
         start = first(history.of(AgentStart, fenced[0].node, Span(fenced[0].t_ns + 1)))
@@ -260,7 +276,7 @@ def _unfenced_takeovers(history: History) -> Iterator[PendingItem]:
     topology = history.topology
     unhealed = [(ns, record) for ns, record in _injected_faults(history) if not record.healed_ns]
     since = Span(max((ns for ns, record in unhealed if record.impact.dead_links), default=FOREVER))
-    victims = partition_victims(topology, reduce(or_, (record.impact for _, record in unhealed), Impact()))
+    victims = partition_victims(topology, _unhealed_impact(history))
     if not victims or fencing_events(history, during=since) or not history.of(ResourceAction, during=since):
         return
     for name, service in topology.services.items():
@@ -276,6 +292,47 @@ def _restarted_directors(history: History) -> Iterator[PendingItem]:
         if held.ended is Ended.OPEN and held.span.start_ns > history.first_fault_ns:
             due_ns = held.span.start_ns + to_ns(detection_s(history.topology))
             yield PendingItem(f"what {held.node} does now that it is back", due_ns)
+
+
+def _returning_members(history: History) -> Iterator[PendingItem]:
+    """Yield the members that a healed fault had taken out, and that have no quorum yet."""
+    topology, now_ns, impact = history.topology, history.log_end_ns, _unhealed_impact(history)
+    return_ns = to_ns(topology.boot_time + _BOOT_S + topology.stack.election_s)
+    is_back = {held.node for held in history.quorate() if held.ended is Ended.OPEN}
+    for (_, record), node in product(_injected_faults(history), topology.cluster_nodes):
+        stays_off = topology.fencing.action == "off" and history.power_at(node, now_ns) == OFF
+        may_return = record.healed_ns and node in _taken_out(topology, record.impact) - _taken_out(topology, impact)
+        if may_return and node not in is_back and not stays_off:
+            yield PendingItem(f"the return of {node}", cast(int, record.healed_ns) + return_ns)
+
+
+def _taken_out(topology: Topology, impact: Impact) -> frozenset[str]:
+    return impact.lost | impact.left | impact.victims | partition_victims(topology, impact)
+
+
+def _failbacks(history: History) -> Iterator[PendingItem]:
+    """Yield the services that have left their first node, and that the latest repair may bring back, wanted or not."""
+    topology, now_ns = history.topology, history.log_end_ns
+    healed_ns = [
+        record.healed_ns
+        for _, record in _injected_faults(history)
+        if record.healed_ns and record.begin.fault != COMMAND
+    ]
+    for name, service in topology.services.items() if healed_ns else ():
+        has_moved = owner_at(history, name, now_ns) != owner_at(history, name, history.ready_ns)
+        if service.active == "one" and has_moved and (seconds := topology.stack.placement_s(topology, name)):
+            repaired_ns = max(*healed_ns, *_rejoined_ns(history), 0)
+            yield PendingItem(f"a possible failback of {name}", repaired_ns + to_ns(seconds + _FIRST_ACTION_S))
+
+
+def _rejoined_ns(history: History) -> Iterator[int]:
+    """Yield when a member saw another one join, and when a DRBD replica caught up, or now if it still does."""
+    for node in history.topology.cluster_nodes:
+        views, disks = history.of(View, node), history.of(DrbdDisk, node)
+        yield from (view.t_ns for before, view in pairwise(views) if view.members - before.members)
+        yield from (disk.t_ns for before, disk in pairwise(disks) if before.replication == "SyncTarget")
+        if disks and disks[-1].replication == "SyncTarget" and history.power_at(node, history.log_end_ns) == ON:
+            yield history.log_end_ns
 
 
 def _remote_connections(history: History) -> Iterator[PendingItem]:

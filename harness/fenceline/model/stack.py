@@ -326,6 +326,11 @@ class StackModel(Strict):
         """Return the longest time in seconds that the stack's monitoring takes to notice a failure of ``service``."""
         return self.notice_s
 
+    def placement_s(self, topology: TopologyView, service: str) -> float:
+        """Return the seconds after a member's return or a repair within which the stack may move ``service`` back."""
+        # A former primary comes back as a replica.
+        return 0.0 if topology.is_replicated(service) else self.notice_s
+
     def clears_failures(self, topology: TopologyView, service: str) -> bool:
         """Return whether a node on which ``service`` failed becomes eligible again without a manual cleanup."""
         return False

@@ -12,6 +12,7 @@ from fenceline.cluster.cluster import Cluster
 from fenceline.core.clock import Clock
 from fenceline.core.errors import ClusterError, ClusterSilent, FaultError, FencelineError, Timeout
 from fenceline.judge.invariants.cluster_answers import status_timeout_s
+from fenceline.judge.pending import pending_changes, pending_interruptions
 from fenceline.machines.protocol import ForksMachines
 from fenceline.model.event import AWAITED, Event, FaultBegin, FaultUnconfirmed, Ready, Recovery, events_of
 from fenceline.model.load import load_with_overrides, stable_name
@@ -19,7 +20,7 @@ from fenceline.model.topology import Topology
 from fenceline.model.verdict import Judgement
 from fenceline.provision.on_demand import provisioned
 from fenceline.scenario.anchors import Anchors
-from fenceline.scenario.ending import heal_and_recover, reason_to_skip_recovery, settle, wait_for_interruptions
+from fenceline.scenario.ending import heal_and_recover, reason_to_skip_recovery, settle, wait_while_pending
 from fenceline.scenario.faults import ScenarioFaults
 from fenceline.scenario.interim_judge import InterimJudge
 from fenceline.scenario.names import SECOND_TOPOLOGY
@@ -364,5 +365,12 @@ class ScenarioContext:
 
         Faults that end by themselves are waited for until ``within`` seconds after the last fault.
         """
-        until_ns = self.moments.last_fault_ns + round(within * 1e9)
-        wait_for_interruptions(self.run.log, self.cluster.topology, self.progress, until_ns, check)
+        self._wait_while(pending_interruptions, within, check)
+
+    def wait_for_changes(self, within: float, check: Callable[[], Any]) -> None:
+        """Like ``wait_for_interruptions``, and also wait for a failover or a failback until that time."""
+        self._wait_while(pending_changes, within, check)
+
+    def _wait_while(self, find_pending: Callable[..., Any], within: float, check: Callable[[], Any]) -> None:
+        find = partial(find_pending, until_ns=self.moments.last_fault_ns + round(within * 1e9))
+        wait_while_pending(self.run.log, self.cluster.topology, self.progress, find, check)

@@ -20,7 +20,6 @@ from fenceline.faults.admin.cluster_software import configuration_digests
 from fenceline.judge.pending import (
     PendingItem,
     may_change_pending,
-    pending_interruptions,
     pending_items,
     recoveries_in_progress,
 )
@@ -128,17 +127,18 @@ def settle(
     return seconds
 
 
-def wait_for_interruptions(
-    log: EventLog, topology: Topology, progress: Callable[[str], Any], until_ns: int, check: Callable[[], Any]
+def wait_while_pending(
+    log: EventLog,
+    topology: Topology,
+    progress: Callable[[str], Any],
+    find_pending: Callable[[History, int], list[PendingItem]],
+    check: Callable[[], Any],
 ) -> None:
-    """Wait until the cluster has noticed the faults so far, and call ``check`` whenever it may have changed.
-
-    Unlike ``settle``, do not wait for its recovery, nor beyond ``until_ns`` for a fault that ends by itself.
-    """
+    """Wait until ``find_pending(history, now_ns)`` is empty. Call ``check`` whenever the cluster may have changed."""
     waited_for: set[str] = set()
     while True:
         scan_start_s = log.clock.now()
-        pending = pending_interruptions(History(log.complete_events(), topology), log.clock.now_ns(), until_ns)
+        pending = find_pending(History(log.complete_events(), topology), log.clock.now_ns())
         if not pending:
             return
         for what in sorted({item.description for item in pending} - waited_for):

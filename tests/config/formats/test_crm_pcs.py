@@ -468,3 +468,8 @@ def test_a_change_of_an_unknown_resource_is_refused_with_its_line(statement):
 def test_pcs_quorum_update_changes_the_votes():
     topology, _ = adopted(source("p.sh", f"{SETUP}pcs quorum update wait_for_all=0\n"))
     assert topology.stack.quorum.wait_for_all is False
+
+
+def test_the_topology_has_the_slowest_monitor_of_drbd():
+    topology, _ = adopted("crm.txt")
+    assert topology.storage.drbd[0].monitor == 31

@@ -75,14 +75,17 @@ class DrbdResources:
                 )
                 continue
             self.names[primitive.id] = self._devices.get(f"/dev/drbd/by-res/{name}/0") or identifier(name, "resource")
-            if self._named(self.names[primitive.id]) is None:
-                self.raw.append({"name": self.names[primitive.id], "minor": self._free_minor()})
+            if (mirror := self._named(self.names[primitive.id])) is None:
+                self.raw.append(mirror := {"name": self.names[primitive.id], "minor": self._free_minor()})
                 meta = config.require_cib.meta_of(primitive.clone) if primitive.clone else {}
                 if (meta.get("promoted-max") or meta.get("master-max") or "1")[0] == "2":
-                    self.raw[-1]["dual_primary"] = True
+                    mirror["dual_primary"] = True
                 why = f"the input does not define the DRBD resource {name}: DRBD's defaults and protocol C are used"
                 dispositions.record(primitive.location, "stood in", why)
                 self._runs_files = False
+            # A run waits this long for the promotion score of a replica that has caught up.
+            if monitor_s := max((op.interval for op in primitive.ops("monitor")), default=0):
+                mirror["monitor"] = format_duration(monitor_s)
         self.unsupported = frozenset(primitive.id for primitive in primitives) - self.names.keys()
         self.addresses = {
             machine: address

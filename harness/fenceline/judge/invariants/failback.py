@@ -42,7 +42,7 @@ class MissingFailback:
     violated_when=(
         "A service with `failback: true` was not back on its preferred node 30 s (plus `preempt_delay`) after the "
         "cluster had recovered, either between two faults or at the end. This does not apply if other services "
-        "affect its placement."
+        "affect its placement, or if Pacemaker places it with a promoted replica, as on DRBD."
     ),
 )
 def failback(history: History) -> CheckResult:

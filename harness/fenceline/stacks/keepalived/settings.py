@@ -163,6 +163,10 @@ class KeepalivedSettings(StackModel):
             if name not in self.serving_daemons or name in applications
         }
 
+    def placement_s(self, topology: TopologyView, service: str) -> float:
+        checks_s = max((script.interval * script.rise for script in self.track_scripts.values()), default=0.0)
+        return self.notice_s + checks_s + self.preempt_delay
+
     def clears_failures(self, topology: TopologyView, service: str) -> bool:
         return True  # a failure ends as soon as the check succeeds again
 

@@ -237,6 +237,12 @@ class PacemakerSettings(StackModel):
         ping_s = 0.0 if ping is None else ping.monitor + ping.attempts * ping.timeout * len(ping.hosts) + ping.dampen
         return max(self.notice_s, ping_s, *map(interval_and_timeout_s, monitored))
 
+    def placement_s(self, topology: TopologyView, service: str) -> float:
+        # Only the next monitor updates a promotion score or the ping attribute.
+        replicated = topology.services[service].group if topology.is_replicated(service) else ()
+        monitors_s = [getattr(resource, "monitor", 0.0) for resource in (*topology.storage.drbd, *replicated)]
+        return max([self.notice_s, self.ping.monitor + self.ping.dampen if self.ping else 0.0, *monitors_s])
+
     def clears_failures(self, topology: TopologyView, service: str) -> bool:
         settings = topology.services[service]
         resources = (resource for resource in settings.group if hasattr(resource, "extra"))
