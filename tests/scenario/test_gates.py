@@ -61,3 +61,9 @@ def test_a_gate_decides_the_session(tmp_path, tags, options, status, text):
 @pytest.mark.parametrize(("test_id", "expected"), [("f::x[12]", "f::x"), ("f::x[web-iscsi-3-2]", "f::x[web-iscsi-3]")])
 def test_the_repetitions_of_a_scenario_belong_together(test_id, expected):
     assert without_repetition(test_id) == expected
+
+
+def test_a_malformed_gate_on_examples_is_refused(tmp_path):
+    outline = FEATURE.format(tags="").replace("Scenario:", "Scenario Outline:")
+    done = session(tmp_path, f"{outline}        @p50(100ms)\n        Examples:\n          | a |\n          | 1 |\n")
+    assert done.code == 2 and "@p50(100ms) is no valid gate" in done.output, done.output

@@ -82,7 +82,7 @@ def title_problems(path: Path) -> Iterator[str]:
 def tag_problems(path: Path, feature: Feature) -> Iterator[str]:
     """Yield a message for each malformed ``@repeat(N)`` or ``@p95(10s)`` tag, which would be silently ignored."""
     for template in feature.scenarios.values():
-        for tag in sorted({*template.tags, *feature.tags}):
+        for tag in sorted({*template.tags, *feature.tags, *(tag for table in template.examples for tag in table.tags)}):
             if tag.lower().startswith(REPEAT) and not re.fullmatch(REPEAT_TAG, tag):
                 yield f"{path}:{template.line_number}: @{tag} has no valid count; write @{REPEAT}(5): {template.name}"
             elif re.match(r"[pP](?:[\d.]+[(=<:-]|[5-9]\d$)", tag) and Gate.parse(tag) is None:
