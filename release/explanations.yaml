@@ -105,3 +105,16 @@ pgsql-patroni 11: >-
 pgsql-patroni 15: >-
   false alarm: near-quorum waited 60 s for a membership that etcd does not report without quorum, and the cluster was blamed
   for that outage. It now accepts an empty one there.
+services-3 4: >-
+  true finding: in the baseline. The nginx agent leaves the workers of a hung nginx running with the port open.
+web-bond 6: >-
+  true finding: all three nodes lost quorum for a moment, and one was then shut down. With wait_for_all, the other two
+  waited for it.
+web-bond 11: >-
+  true finding: while Corosync kept forming memberships, a node without quorum stayed in S_INTEGRATION for 17 s, and SBD did
+  not reset it. The others assumed after 10 s that it had fenced itself.
+web-bond 14: >-
+  true finding: as apache-iscsi 10. While no node reached the ping target, the service moved to a node that had no ping
+  attribute yet.
+web-ipv6 2: >-
+  true finding: Corosync exited because it could open no files while it started, and nothing started it again.
