@@ -6,7 +6,9 @@ from fenceline.api.invariants import assert_invariant
 from fenceline.api.step_patterns import phrase, then, when
 from fenceline.core.clock import paced
 from fenceline.core.errors import CheckFailed
-from fenceline.model.event import Append, Event
+from fenceline.judge.timeline.history import History
+from fenceline.judge.timeline.records import lost_records
+from fenceline.model.event import Append, Event, Request
 from fenceline.model.verdict import Harm
 from fenceline.scenario.context import ScenarioContext
 from fenceline.scenario.step_requirements import detects, needs
@@ -24,6 +26,10 @@ def _acknowledged(service: str, count: int):
         return len(record_ids) >= count
 
     return has_enough
+
+
+def _lost(context: ScenarioContext, service: str) -> list[Request]:
+    return lost_records(History(context.run.log.events(), context.cluster.topology), service)
 
 
 @when(phrase(r"(?P<count>\d+) records have been acknowledged by <service> within <seconds>"))
@@ -50,15 +56,19 @@ def more_records_acknowledged(context: ScenarioContext, count: str, service: str
 @needs("records {service}")
 @detects(Harm.DATA_LOSS)
 def nothing_lost(context: ScenarioContext, service: str) -> None:
+    """Assert that every acknowledged record is read back, even if an RPO or DRBD's protocol allows a loss."""
+    context.settle()
     # The invariant covers the records of all services.
     for name in dict.fromkeys([service, *context.cluster.append_client.services]):
         context.cluster.append_client.read_back(name)
     assert_invariant(context, _INVARIANT)
+    if lost := _lost(context, service):
+        raise CheckFailed(f"{len(lost)} acknowledged records of {service} are lost, which its replication allows")
 
 
 @then(phrase(r"acknowledged records of <service> are lost"))
 @needs("records {service}")
 def something_lost(context: ScenarioContext, service: str) -> None:
     context.cluster.append_client.read_back(service)
-    if not context.judge.is_violated(_INVARIANT):
+    if not _lost(context, service):
         raise CheckFailed(f"{_INVARIANT}: {context.judge.check(_INVARIANT).reason}")

@@ -9,7 +9,7 @@ from typing import cast
 
 from fenceline.api.ownership import expect_recovery, expect_state, resources_held
 from fenceline.api.scenario import Scenario
-from fenceline.api.service import failed_reply, only_answered_by, served_by
+from fenceline.api.service import expect_outage, only_answered_by, served_by
 from fenceline.api.step_patterns import phrase, then, when
 from fenceline.core.errors import CheckFailed, ClusterSilent
 from fenceline.faults.admin.cluster_software import configuration_digests
@@ -17,7 +17,6 @@ from fenceline.guest import audit
 from fenceline.judge.registry import INVARIANTS
 from fenceline.machines.protocol import Power
 from fenceline.model.event import (
-    Address,
     Audit,
     Event,
     Listen,
@@ -81,35 +80,14 @@ def answers(context: ScenarioContext, service: str, seconds: str) -> None:
 
 @then(phrase(r"<service> stops answering within <seconds>"))
 def stops_answering(context: ScenarioContext, service: str, seconds: str) -> None:
-    since_ns = context.moments.fault_step_start_ns
-    context.since_fault.expect_event(
-        failed_reply(service, since_ns), float(seconds), f"{service} not answering", since_ns
-    )
+    expect_outage(context, service, float(seconds))
 
 
 @then(phrase(r"<service> stays on <node> for <seconds>"))
 @detects(Harm.INTERRUPTION)
 def stays(context: ScenarioContext, service: str, node: str, seconds: str) -> None:
     """Assert that the service stays on the node from now on, wherever it ran before."""
-    name = context.node(node)
-    settings = context.cluster.topology.services[service]
-    if settings.real_servers:
-        # Any real server may answer, but through the director that has the VIP.
-        vip = str(settings.required_vip.address)
-        context.from_now.expect_no_next_event(
-            lambda since: (
-                lambda event: isinstance(event, Address) and event.ip == vip and event.present and event.node != name
-            ),
-            float(seconds),
-            f"{vip} on a node other than {name}",
-        )
-        held = context.cluster.agents.holdings_of(name)
-        if f"address {vip}" not in held:
-            raise CheckFailed(f"{name} does not have {vip}; it has {', '.join(held) or 'nothing'}")
-        context.from_now.expect_reply(service)
-        return
-
-    only_answered_by(context, service, name, float(seconds), "node")
+    only_answered_by(context, service, context.node(node), float(seconds), "node")
 
 
 @then(phrase(r"<service> does not answer for <seconds>"))
@@ -205,24 +183,18 @@ def _first_reported_state(context: ScenarioContext, nodes: Sequence[str]) -> Clu
 def runs_nowhere(context: ScenarioContext, service: str, seconds: str) -> None:
     cluster = context.cluster
 
-    def holders() -> list[str]:
-        return [
-            node
-            for node in cluster.topology.service_nodes
-            if cluster.machine(node).power() is Power.ON and resources_held(context, node, service)
-        ]
+    def problem() -> str:
+        running = (node for node in cluster.topology.service_nodes if cluster.machine(node).power() is Power.ON)
+        return next((f"{node} holds one" for node in running if resources_held(context, node, service)), "")
 
-    context.since_fault.expect_condition(
-        lambda: not holders(), float(seconds), f"no node to hold a resource of {service}"
-    )
+    expect_state(context, float(seconds), f"no node to hold a resource of {service}", problem)
 
 
 @then(phrase(r"<node> stops <service> within <seconds>"))
 def node_stops(context: ScenarioContext, node: str, service: str, seconds: str) -> None:
     name = context.node(node)
-    context.since_fault.expect_condition(
-        lambda: not resources_held(context, name, service), float(seconds), f"{name} to have stopped {service}"
-    )
+    what = f"{name} to have stopped {service}"
+    expect_state(context, float(seconds), what, lambda: ", ".join(resources_held(context, name, service)))
 
 
 @then(phrase(r"<node> rejoins within <seconds>"))

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import TypeGuard
 
+from fenceline.api.service import expect_earlier_takeover_in_time
 from fenceline.api.step_patterns import phrase, then
 from fenceline.core.errors import CheckFailed, Undecided
 from fenceline.judge.timeline.history import History
@@ -35,14 +36,20 @@ def _write_after_fault(context: ScenarioContext, is_wanted: Callable[[str | None
     return lambda event: is_write(event) and event.sent_ns > since_ns and is_wanted(event.node)
 
 
+def _expect_promotion(
+    context: ScenarioContext, is_wanted: Callable[[str | None], bool], within_s: float, whom: str
+) -> None:
+    expect_earlier_takeover_in_time(context, context.service, is_wanted, within_s)
+    context.since_fault.expect_event(_write_after_fault(context, is_wanted), within_s, f"a write to {whom}")
+
+
 @then(phrase("a replica is promoted within <seconds>"))
 @needs("replicas")
 @detects(Harm.DOWNTIME)
 def a_replica_is_promoted(context: ScenarioContext, seconds: str) -> None:
     """Assert that another node than before the fault takes writes through the VIP."""
     old = _primary_before_fault(context)
-    is_write = _write_after_fault(context, lambda node: node not in (None, old))
-    context.since_fault.expect_event(is_write, float(seconds), f"a write to another node than {old}")
+    _expect_promotion(context, lambda node: node not in (None, old), float(seconds), f"another node than {old}")
 
 
 @then(phrase("<node> is promoted within <seconds>"))
@@ -52,9 +59,7 @@ def is_promoted(context: ScenarioContext, node: str, seconds: str) -> None:
     name = context.node(node)
     if name == _primary_before_fault(context):
         raise CheckFailed(f"{name} cannot be promoted: it was the primary already before the fault")
-    context.since_fault.expect_event(
-        _write_after_fault(context, lambda writer: writer == name), float(seconds), f"a write to {name}"
-    )
+    _expect_promotion(context, lambda writer: writer == name, float(seconds), name)
 
 
 @then(phrase("<node> follows as a replica within <seconds>"))

@@ -2,14 +2,20 @@
 
 from __future__ import annotations
 
-from fenceline.api.service import expect_lasting_reply, expect_served_by, failed_reply, only_answered_by
+from fenceline.api.service import (
+    answers,
+    expect_lasting_reply,
+    expect_served_by,
+    failed_reply,
+    last_failure_ns,
+    only_answered_by,
+)
 from fenceline.api.step_patterns import phrase, then
 from fenceline.model.event import Reply
 from fenceline.model.verdict import Harm
 from fenceline.observe.client import PROBE_TIMEOUT_S
 from fenceline.scenario.context import ScenarioContext
 from fenceline.scenario.step_requirements import detects
-from fenceline.steps.assertions import stays
 
 #: For this long, every request must be answered within the client timeout.
 _STABLE_S = 1.0
@@ -20,7 +26,7 @@ _STABLE_S = 1.0
 def all_answered(context: ScenarioContext, service: str, seconds: str) -> None:
     """Assert that all clients get replies, including those behind a router, which may have missed the move of the
     VIP."""
-    context.wait_for_interruptions(float(seconds))
+    answers(context, service, float(seconds))  # which includes the writes
     recovery_s = context.since_fault.expect_quiet_period(
         lambda since: failed_reply(service, since, ("reply", "reply.routed")),
         float(seconds),
@@ -42,9 +48,6 @@ def _answers_through_others(context: ScenarioContext, service: str, node: str) -
 @then(phrase(r"only <node> answers for <service> during <seconds>"))
 def only_answers(context: ScenarioContext, node: str, service: str, seconds: str) -> None:
     name = context.node(node)
-    if _answers_through_others(context, service, name):
-        stays(context, service, node, seconds)
-        return
     only_answered_by(context, service, name, float(seconds), "machine")
 
 
@@ -52,6 +55,8 @@ def only_answers(context: ScenarioContext, node: str, service: str, seconds: str
 def machine_answers(context: ScenarioContext, node: str, service: str, seconds: str) -> None:
     name = context.node(node)
     if _answers_through_others(context, service, name):
-        expect_served_by(context, service, name, float(seconds), context.moments.fault_injected_ns)
+        expect_served_by(
+            context, service, name, float(seconds), last_failure_ns(context, service, float(seconds), Reply)
+        )
         return
     expect_lasting_reply(context, service, float(seconds), f"{service} answered by {name}", Reply, name)

@@ -76,11 +76,12 @@ def is_secondary(context: ScenarioContext, node: str, drbd: str, seconds: str) -
     )
 
 
-@then(phrase(rf"both replicas of {_DRBD} are the same within <seconds>"))
+@then(phrase(rf"both replicas of {_DRBD} are up to date within <seconds>"))
 @needs("DRBD resource {drbd}")
 @detects(Harm.NO_RECOVERY)
 def in_sync(context: ScenarioContext, drbd: str, seconds: str) -> None:
-    what = f"both replicas of {drbd} to be up to date and the same"
+    """Assert that DRBD reports both replicas as connected and up to date. Their blocks are not compared."""
+    what = f"both replicas of {drbd} to be up to date"
     expect_state(context, float(seconds), what, lambda: "" if is_in_sync(context.cluster, drbd) else "they are not")
 
 

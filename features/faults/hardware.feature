@@ -1,5 +1,5 @@
 Feature: Simulated hardware
-  The virtual driver simulates a slow CPU, a partly flushed write cache and a long-distance link, reproducibly.
+  The virtual driver simulates a slow CPU, a partly flushed write cache, bad sectors and a long-distance link, reproducibly.
 
   @virtual @tour
   Scenario: A standby that is ten times slower still takes over
@@ -29,3 +29,11 @@ Feature: Simulated hardware
     And the power of the active node is cut
     Then "ledger" relocates to the standby within 45 seconds
     And no acknowledged record of "ledger" is lost
+
+  @virtual @storage
+  Scenario: Bad sectors in an unused part of the file system do not interrupt the service
+    Given the topology "web-iscsi" is up and "web" is answering
+    When 8 sectors of the disk behind the LUN "www" are bad, from sector 100000 on
+    Then "web" stays on the active node for 10 seconds
+    When the disk behind the LUN "www" works again
+    Then the cluster has recovered within 30 seconds

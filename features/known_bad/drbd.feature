@@ -52,7 +52,7 @@ Feature: Diverging DRBD replicas
     Then DRBD reports a split brain of "r0" within 60 seconds
     When the standby is secondary of "r0" within 90 seconds
     And the split brain of "r0" is repaired, and what the standby wrote is thrown away
-    Then both replicas of "r0" are the same within 60 seconds
+    Then both replicas of "r0" are up to date within 60 seconds
     When the cluster has recovered within 120 seconds
     Then every acknowledged record of "ledger" that is lost was written by the standby
 
@@ -75,7 +75,7 @@ Feature: Diverging DRBD replicas
     When the standby is put into standby
     And 5 seconds pass
     And the standby is taken out of standby
-    Then both replicas of "r" are the same within 60 seconds
+    Then both replicas of "r" are up to date within 60 seconds
     When the disk of "r" on the active node fails
     Then 20 more records are acknowledged by "mysql" within 60 seconds
     And no acknowledged record of "mysql" is lost

@@ -14,7 +14,7 @@ Feature: Replicated disk
     And the shared disk never had two writers
     When all faults are healed
     And the cluster has recovered within 90 seconds
-    Then both replicas of "r0" are the same within 60 seconds
+    Then both replicas of "r0" are up to date within 60 seconds
     And no replica had a history of its own
 
   @storage @fencing
@@ -53,7 +53,7 @@ Feature: Replicated disk
     Then 50 more records are acknowledged by "ledger" within 30 seconds
     When the replica is 5 blocks behind within 30 seconds
     And the replication link of "r0" is restored
-    Then both replicas of "r0" are the same within 60 seconds
+    Then both replicas of "r0" are up to date within 60 seconds
     And nobody is fenced
     When "ledger" is moved to the standby
     Then "ledger" relocates to the standby within 45 seconds
@@ -65,7 +65,7 @@ Feature: Replicated disk
     Given the topology "ledger-drbd" is up and "ledger" is answering
     When the replica of "r0" on the standby is invalidated
     Then 50 more records are acknowledged by "ledger" within 30 seconds
-    And both replicas of "r0" are the same within 120 seconds
+    And both replicas of "r0" are up to date within 120 seconds
     And no acknowledged record of "ledger" is lost
     And "ledger" stays on the active node for 1 second
 
@@ -76,7 +76,7 @@ Feature: Replicated disk
     And the disk of "r0" on the active node fails
     Then 50 more records are acknowledged by "ledger" within 30 seconds
     When the disk of "r0" on the active node is replaced
-    Then both replicas of "r0" are the same within 60 seconds
+    Then both replicas of "r0" are up to date within 60 seconds
     And no acknowledged record of "ledger" is lost
     And nobody is fenced
 
@@ -99,7 +99,7 @@ Feature: Replicated disk
     Then the active node answers for "ledger" within 90 seconds
     And 20 more records are acknowledged by "ledger" within 30 seconds
     And no acknowledged record of "ledger" is lost
-    And both replicas of "r0" are the same within 60 seconds
+    And both replicas of "r0" are up to date within 60 seconds
     And no replica had a history of its own
 
   @storage @known_bad
@@ -116,5 +116,5 @@ Feature: Replicated disk
     Then DRBD reports a split brain of "r0" within 30 seconds
     And 20 more records are acknowledged by "ledger" within 30 seconds
     When the split brain of "r0" is repaired, and what the standby wrote is thrown away
-    Then both replicas of "r0" are the same within 60 seconds
+    Then both replicas of "r0" are up to date within 60 seconds
     And no acknowledged record of "ledger" is lost

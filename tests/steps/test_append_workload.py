@@ -2,10 +2,13 @@
 
 from __future__ import annotations
 
+from types import SimpleNamespace
+
 import pytest
 
 from fenceline.core.errors import FaultError, Undecided
 from fenceline.steps import append_workload
+from tests.judge.register_logs import RegisterLog
 from tests.steps.colours import green, red
 
 
@@ -97,4 +100,19 @@ def test_nothing_and_something_lost(context, write):
         "web",
         match="durability: 1 acknowledged records of web were lost",
     )
+    green(append_workload.something_lost, context, "web")
+
+
+def test_a_loss_that_the_replication_allows_is_still_a_loss(judged):
+    log = RegisterLog(rpo=10)
+    for number in (1, 2, 3):
+        log.append(number, number, "rs-01")
+    context = judged(
+        log.off(3.1, "rs-01", "power_off")
+        .append(4, 4, "rs-02")
+        .read_back(5, *([n, f"rs-0{1 + n // 4}", n] for n in (1, 4)))
+    )
+    context.cluster.append_client = SimpleNamespace(services=("web",), read_back=lambda service: True)
+    assert not context.judge.is_violated("durability")
+    red(append_workload.nothing_lost, context, "web", match="2 acknowledged records of web are lost")
     green(append_workload.something_lost, context, "web")

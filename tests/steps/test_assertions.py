@@ -120,6 +120,11 @@ def test_stops_answering(context, reply):
     green(assertions.stops_answering, context, "web", "5")
 
 
+def test_lost_probes_between_good_ones_are_no_outage(context, reply):
+    with keep(context, reply, "rs-01"), context.clock.every(0.05, lambda: reply(None, ok=False)):
+        red(assertions.stops_answering, context, "web", "5", match="web not answering: not within")
+
+
 def test_stays(context, reply):
     with keep(context, reply, "rs-01"):
         green(assertions.stays, context, "web", A, "5")
@@ -127,31 +132,6 @@ def test_stays(context, reply):
         green(assertions.stays, context, "web", A, "5")
         context.clock.soon(4.9, reply, "rs-02")
         red(assertions.stays, context, "web", A, "5", match="web was answered by a node other than rs-01")
-
-
-def test_stays_with_real_servers(tmp_path, monkeypatch):
-    with make_cluster(load_topology("lvs-keepalived"), tmp_path) as cluster:
-        context = make_context(cluster, tmp_path, "web")
-        vip = {"ip": "192.168.70.200", "device": "eth1"}
-        monkeypatch.setattr(cluster.agents, "holdings_of", lambda node: [f"address {vip['ip']}"] * (node == "lb1"))
-
-        def answer():
-            data = {
-                "service": "web",
-                "ok": True,
-                "sent_ns": context.clock.now_ns(),
-                "sender": "www1",
-                "status": 200,
-                "error": None,
-            }
-            cluster.log.record("client", "www1", "reply", data)
-
-        context.clock.soon(0.2, answer)
-        green(assertions.stays, context, "web", A, "0.1")
-        red(assertions.stays, context, "web", B, "0.1", match="lb2 does not have 192.168.70.200; it has nothing")
-        red(assertions.stays, context, "web", A, "0.1", match="web answered")
-        context.clock.soon(4.9, cluster.log.record, "guest", "lb2", "address", {**vip, "present": True})
-        red(assertions.stays, context, "web", A, "5", match="192.168.70.200 on a node other than lb1")
 
 
 def test_request_sent_during_injection_does_not_count(context, emit, reply):

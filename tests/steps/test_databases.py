@@ -96,3 +96,18 @@ def test_duplicate_address_detection(context, emit):
     emit("rs-02", "dad.failed", ip="fd00::1000")
     red(ipv6.detection_never_failed, context, match="rs-02 could not use fd00::1000")
     green(ipv6.detection_fails, context, B, "60")
+
+
+def test_a_later_heal_gives_a_promotion_no_more_time(context, operate, emit, reply):
+    operate("rs-01", "write", 1)
+    context.moments.mark_step_start("when")
+    emit(None, "fault.begin", id=1, fault="power-off", targets=["rs-01"], params={})
+    context.clock.sleep(30)
+    reply("rs-02")
+    context.clock.sleep(10)
+    emit(None, "fault.healed", id=1)
+    context.moments.mark_fault()
+    context.clock.sleep(0.1)
+    operate("rs-02", "write", 2)
+    red(databases.a_replica_is_promoted, context, "5", match="not within 5 s")
+    green(databases.a_replica_is_promoted, context, "35")

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import pytest
+
 from fenceline.model.load import load_topology
 from fenceline.steps import assertions, directors
 from tests.fakes import make_cluster, make_context
@@ -10,7 +12,7 @@ from tests.steps.colours import SOON, A, B, fault_was, green, keep, red
 
 def test_all_answered(context, reply):
     with keep(context, reply, None, ok=False):
-        red(directors.all_answered, context, "web", SOON, match="web to answer every client: not within 0.2 s")
+        red(directors.all_answered, context, "web", SOON, match="web answering: not within 0.2 s")
     fault_was(context, 0)
     with keep(context, reply, "rs-02"):
         green(directors.all_answered, context, "web", SOON)
@@ -61,7 +63,32 @@ def test_director_answers_if_it_has_the_vip(tmp_path):
             },
         )
         green(directors.machine_answers, context, B, "web", "5")
-        red(directors.only_answers, context, B, "web", "0.05", match="lb2 does not have 192.168.70.200")
+
+
+@pytest.mark.parametrize("was_before", [True, False])
+def test_a_service_does_not_stay_on_a_hung_director_that_keeps_the_vip(tmp_path, was_before):
+    with make_cluster(load_topology("lvs-keepalived"), tmp_path) as cluster:
+        context, record = make_context(cluster, tmp_path, "web"), cluster.log.record
+        vip = {"ip": "192.168.70.200", "device": "eth1", "present": True}
+
+        def answer():
+            data = {"service": "web", "ok": True, "sent_ns": context.clock.now_ns(), "sender": "www1", "error": None}
+            record("client", "www1", "reply", data)
+
+        def take_over():
+            record("machine", "lb1", "power.paused", {})
+            record("guest", "lb2", "address", vip)
+
+        record("guest", "lb1", "address", vip)
+        red(assertions.stays, context, "web", A, "0.1", match="web answered by lb1")
+        with context.clock.every(0.02, answer):
+            green(assertions.stays, context, "web", A, "1")
+            green(directors.only_answers, context, "node www1", "web", "1")
+            red(assertions.stays, context, "web", B, "1", match="other than lb2")
+            context.clock.soon(0.1 if was_before else 3.0, take_over)
+            context.clock.sleep(1)
+            red(assertions.stays, context, "web", A, "5", match="other than lb1")
+            green(directors.only_answers, context, B, "web", "1")
 
 
 def test_resumed_director_still_has_the_vip(tmp_path):

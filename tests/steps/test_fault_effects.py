@@ -6,9 +6,11 @@ import pytest
 
 from fenceline import Scenario
 from fenceline.machines.protocol import Power
+from fenceline.model.load import load_topology
 from fenceline.scenario.manual_actions import manual_action
 from fenceline.stacks.state import MemberState
 from fenceline.steps import assertions, clients, directors, interruptions
+from tests.fakes import make_cluster, make_context
 from tests.steps.colours import green, red
 
 A, B = "the active node", "the standby"
@@ -222,3 +224,38 @@ def test_a_failover_in_an_earlier_round_of_the_same_when_steps_does_not_count(co
             emit(None, end[0], **end[1])
     with workload(context):
         red(lambda: Scenario(context).expect_failover(within_s=5), match="another node than rs-02")
+
+
+def test_clients_that_write_must_be_answered_too(cut):
+    with workload(cut, writes_fail=lambda t: 0.2 < t < 8):
+        cut.faults.is_lost = lambda node: False
+        red(directors.all_answered, cut, "web", "5", match="steady reads and writes: not within 5 s")
+
+
+def test_the_gap_of_a_failover_is_not_running_nowhere(context, emit):
+    context.cluster.holdings = {"rs-01": [], "rs-02": []}
+    reply(context, "rs-01")
+    context.clock.sleep(0.01)
+    context.moments.mark_fault()
+    emit(None, "fault.begin", id=1, fault="power-off", targets=["rs-01"], params={}, impact={"lost": ["rs-01"]})
+    emit(None, "fault.injected", id=1)
+    context.clock.soon(1.0, lambda: emit("rs-01", "power.off", why="fence"))
+    context.clock.soon(5.0, context.cluster.holdings["rs-02"].append, "mount /srv/www")
+    red(assertions.runs_nowhere, context, "web", "30", match="rs-02 holds one")
+
+
+def test_a_director_must_still_answer_when_the_fault_has_shown(tmp_path):
+    with make_cluster(load_topology("lvs-keepalived"), tmp_path) as cluster:
+        context, record = make_context(cluster, tmp_path, "web"), cluster.log.record
+        record("guest", "lb1", "address", {"ip": "192.168.70.200", "present": True})
+        context.moments.mark_fault()
+        record(
+            "fault",
+            None,
+            "fault.begin",
+            {"id": 1, "fault": "x", "targets": [], "params": {}, "impact": {"lost": ["lb2"]}},
+        )
+        record("fault", None, "fault.injected", {"id": 1})
+        start_s = context.clock.now()
+        with context.clock.every(0.05, lambda: reply(context, "www1" if context.clock.now() < start_s + 2.5 else None)):
+            red(directors.machine_answers, context, A, "web", "10", match="by way of lb1: not within")

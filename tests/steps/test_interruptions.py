@@ -5,9 +5,11 @@ from __future__ import annotations
 import pytest
 
 from fenceline.core.errors import ClusterError, FaultError, Undecided
+from fenceline.model.load import load_with_overrides
 from fenceline.model.verdict import Verdict
 from fenceline.steps import interruptions, waiting
 from tests.cluster.services_helpers import answers
+from tests.fakes import make_cluster, make_context
 from tests.steps.colours import green, red
 
 
@@ -140,3 +142,12 @@ def test_nobody_serves(context, monkeypatch):
         context.node("the node that serves now")
     context.run.log.record("scenario", None, "scenario.end", {})
     assert context.judge.check("evidence").verdict is Verdict.INVALID
+
+
+def test_the_loss_of_a_second_vip_is_an_interruption(tmp_path):
+    group = [{"kind": "vip", "address": f"192.168.98.{number}"} for number in (244, 245)]
+    topology = load_with_overrides("web-iscsi", (), {"services": {"web": {"group": group}}}, "the test")
+    with make_cluster(topology, tmp_path) as cluster:
+        context = make_context(cluster, tmp_path, "web")
+        cluster.log.record("guest", "rs-01", "address", {"ip": "192.168.98.245", "present": False})
+        red(interruptions.not_interrupted, context, "web", match="the address 192.168.98.245 ended on rs-01")

@@ -78,10 +78,10 @@ def _changes(context: ScenarioContext, service: str) -> Iterator[tuple[int, str,
 
 def _affected_resource(settings: Service, event: Event) -> str | None:
     """Return a description of the service's mount, VIP or application if the event is about it; otherwise None."""
-    if isinstance(event, Mount) and settings.filesystem and event.mountpoint == settings.filesystem.mountpoint:
-        return f"the mount of {settings.filesystem.mountpoint}"
-    if isinstance(event, Address) and settings.vip and event.ip == str(settings.vip.address):
-        return f"the address {settings.vip.address}"
+    if isinstance(event, Mount) and any(event.mountpoint == each.mountpoint for each in settings.filesystems):
+        return f"the mount of {event.mountpoint}"
+    if isinstance(event, Address) and any(event.ip == str(vip.address) for vip in settings.vips):
+        return f"the address {event.ip}"
     # A proxy runs on every director, so its restart on a standby interrupts no client.
     if (
         isinstance(event, Listen)

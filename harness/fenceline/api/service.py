@@ -2,11 +2,16 @@
 
 from __future__ import annotations
 
+import contextlib
 from collections.abc import Callable, Collection
+from functools import partial
 from typing import cast
 
-from fenceline.core.errors import CheckFailed, Undecided
+from fenceline.core.clock import SECOND
+from fenceline.core.errors import CheckFailed, Timeout, Undecided
+from fenceline.judge.timeline.requests import LONG_GAP_NS, SLOW_NS
 from fenceline.model.event import (
+    Address,
     Event,
     FaultBegin,
     FaultHealed,
@@ -68,11 +73,11 @@ def relocates(context: ScenarioContext, service: str, node: str, within_s: float
         )
         since_ns = max(since_ns, cast(Request, left).sent_ns)
     else:
-        _expect_earlier_takeover_in_time(context, service, lambda owner: owner == name, within_s)
+        expect_earlier_takeover_in_time(context, service, lambda owner: owner == name, within_s)
     expect_served_by(context, service, name, within_s, since_ns)
 
 
-def _expect_earlier_takeover_in_time(
+def expect_earlier_takeover_in_time(
     context: ScenarioContext, service: str, is_new_owner: Callable[[str | None], bool], within_s: float
 ) -> None:
     """If the service moved before the last action, count from the action before the move.
@@ -163,12 +168,39 @@ def expect_lasting_reply(
     context: ScenarioContext, service: str, within_s: float, what: str, cls: type[Request], node: str | None = None
 ) -> None:
     """Assert a good reply of the class ``cls``, from ``node`` if given, after any outage that the faults cause."""
-    since_ns = context.moments.fault_injected_ns
+    context.since_fault.expect_event(good_reply(service, context.moments.fault_injected_ns, node, cls), within_s, what)
+    since_ns = last_failure_ns(context, service, within_s, cls)
     context.since_fault.expect_event(good_reply(service, since_ns, node, cls), within_s, what)
+
+
+def last_failure_ns(context: ScenarioContext, service: str, within_s: float, cls: type[Request]) -> int:
+    """Wait for the faults to show, and return when the last failed request was sent, or else the last fault's time."""
     context.wait_for_interruptions(within_s)
     failures = (each for each in events_of(cls, context.run.log.events()) if each.service == service and not each.ok)
-    since_ns = max([since_ns, *(failure.sent_ns for failure in failures)])
-    context.since_fault.expect_event(good_reply(service, since_ns, node, cls), within_s, what)
+    return max([context.moments.fault_injected_ns, *(failure.sent_ns for failure in failures)])
+
+
+def expect_outage(context: ScenarioContext, service: str, within_s: float) -> None:
+    """Assert that a probe fails in time, and so do all of the next quarter of a second. One lost probe is no outage."""
+    log, what = context.run.log, f"{service} not answering"
+
+    def first_event(predicate: Callable[[Event], bool], since_ns: int, until_ns: int) -> Request | None:
+        with contextlib.suppress(Timeout):
+            seconds = max(0, until_ns - log.clock.now_ns()) / SECOND
+            return cast(Request, log.wait_for(predicate, seconds, what, since_ns)[0])
+        return None
+
+    def outage_ns(due_ns: int) -> int | None:
+        since_ns = context.moments.fault_step_start_ns
+        while since_ns <= due_ns and (failed := first_event(failed_reply(service, since_ns), since_ns, due_ns)):
+            is_good, end_ns = good_reply(service, failed.sent_ns), failed.sent_ns + LONG_GAP_NS
+            good = first_event(is_good, failed.sent_ns, end_ns + SLOW_NS)
+            if good is None or good.sent_ns > end_ns:
+                return failed.t_ns
+            since_ns = good.sent_ns
+        return None
+
+    context.since_fault.expect_in_time(outage_ns, within_s, what)
 
 
 def outage_at_most(context: ScenarioContext, service: str, limit_s: float) -> None:
@@ -180,14 +212,24 @@ def outage_at_most(context: ScenarioContext, service: str, limit_s: float) -> No
 
 
 def only_answered_by(context: ScenarioContext, service: str, name: str, seconds: float, noun: str) -> None:
-    """Assert that only the machine ``name`` answers for a service from now on. ``noun`` is used in the message."""
-    responder = _responders(context, service)
+    """Assert that only the machine ``name`` answers for a service from now on. ``noun`` is used in the message.
+
+    A director answers through its real servers, while it has the VIP.
+    """
+    settings, responder = context.cluster.topology.services[service], _responders(context, service)
+    is_owner = settings.active == "one" and name not in settings.real_servers
+    vips = {str(vip.address) for vip in settings.vips if is_owner}
 
     def is_from_machine(reply: Event) -> bool:
-        return isinstance(reply, Request) and (reply.sender or responder(reply)) == name
+        return isinstance(reply, Request) and name in (reply.sender, responder(reply))
+
+    def is_from_another(event: Event, since_ns: int) -> bool:
+        if isinstance(event, Address):
+            return event.present and event.ip in vips and event.node != name
+        return good_reply(service, since_ns)(event) and not is_from_machine(event)
 
     context.from_now.expect_no_next_event(
-        lambda since: lambda event: good_reply(service, since)(event) and not is_from_machine(event),
+        lambda since_ns: partial(is_from_another, since_ns=since_ns),
         seconds,
         f"{service} was answered by a {noun} other than {name}",
     )
@@ -216,7 +258,7 @@ def fails_over(context: ScenarioContext, service: str, node: str | None, within_
     def is_new_owner(name: str | None) -> bool:
         return name not in (None, old_owner) and new_owner in (None, name)
 
-    _expect_earlier_takeover_in_time(context, service, is_new_owner, within_s)
+    expect_earlier_takeover_in_time(context, service, is_new_owner, within_s)
     expect_return(
         context,
         service,
