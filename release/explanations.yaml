@@ -118,3 +118,11 @@ web-bond 14: >-
   attribute yet.
 web-ipv6 2: >-
   true finding: Corosync exited because it could open no files while it started, and nothing started it again.
+web-iscsi 4: >-
+  false alarm: a fault made the standby 20 times slower, and the fenced node was back before it had begun the takeover. The
+  result is now UNKNOWN.
+web-iscsi 13: >-
+  true finding: Corosync resumed just after its node was declared lost, and that node won the fence race.
+web-iscsi-3 4: >-
+  true finding: a node was shut down while another was still booting. The third lost quorum, and wait_for_all then kept two
+  nodes waiting for the third.

@@ -199,7 +199,7 @@ class Log:
         """
         if impact is None:
             impact = impact_of(self.topology, name, targets, params)
-        ending_data = dict(ending or {}) | {"impact": impact.as_dict()}  # the event key of the impact is "cost"
+        ending_data = dict(ending or {}) | {"impact": impact.as_dict()}
         self.add(
             t, "fault", None, "fault.begin", id=id, fault=name, targets=list(targets), params=params, **ending_data
         )

@@ -191,8 +191,8 @@ def expect_outage(context: ScenarioContext, service: str, within_s: float) -> No
         return None
 
     def outage_ns(due_ns: int) -> int | None:
-        since_ns = context.moments.fault_step_start_ns
-        while since_ns <= due_ns and (failed := first_event(failed_reply(service, since_ns), since_ns, due_ns)):
+        since_ns, last_ns = context.moments.fault_step_start_ns, due_ns + LONG_GAP_NS  # so that a miss is certain
+        while since_ns <= due_ns and (failed := first_event(failed_reply(service, since_ns), since_ns, last_ns)):
             is_good, end_ns = good_reply(service, failed.sent_ns), failed.sent_ns + LONG_GAP_NS
             good = first_event(is_good, failed.sent_ns, end_ns + SLOW_NS)
             if good is None or good.sent_ns > end_ns:

@@ -227,11 +227,19 @@ def test_with_sbd_a_standby_that_had_the_time_is_not_exempt():
     assert end_and_check(start_service(log, A, 30)).verdict is FAIL
 
 
+@pytest.mark.parametrize(("slowed", "slower_s", "verdict"), [(B, 60, Verdict.UNKNOWN), (B, 1, FAIL), (A, 60, FAIL)])
+def test_a_standby_that_a_fault_slows_down_may_lose_the_race_with_a_reboot(slowed, slower_s, verdict):
+    log = base().fault(10, "power-cut", A, healed=12, impact=LOST_A).off(10, A, "power_off").quorum(11, B, True, B)
+    log.fault(9, "cpu-slow", slowed, id=2, healed=26, impact=Impact(slower_s=slower_s))
+    log.power(20, A, "on").agent(22, A).quorum(24, A, True, A, B).quorum(24, B, True, A, B)
+    assert end_and_check(start_service(log, A, 30)).verdict is verdict
+
+
 def test_the_reason_names_the_eligible_standby():
     result = end_and_check(start_service(power_lost(base()), A))
     for fragment in (
         f"web was lost with {A} at 10.000 s and came back only with it, at 20.000 s",
-        f"{B} was unaffected by the faults",
+        f"{B} could have run it",
         "had detected the loss at 11.000 s",
     ):
         assert fragment in result.reason

@@ -11,6 +11,7 @@ from fenceline.judge.exemptions.scenario import expected_outage, manual_changes
 from fenceline.judge.registry import invariant
 from fenceline.judge.timeline.causes import causes_of
 from fenceline.judge.timeline.eligibility import eligible_nodes
+from fenceline.judge.timeline.fault_records import faults_during
 from fenceline.judge.timeline.fencings import DEVICE_TOLERANCE_NS, cut_requests
 from fenceline.judge.timeline.history import History, first, first_ns, times_of
 from fenceline.judge.timeline.impairment import impairments
@@ -66,7 +67,9 @@ def _judge_wait(history: History, tally: Tally, interruption: Interruption, was_
             continue
         window_ns = _takeover_window_ns(history, interruption, node, detected)
         uses = BACK_BEFORE_TAKEOVER.over(history, span, service=name, nodes=[owner]) if window_ns <= 0 else []
-        doubt = _failback_race_remark(history, interruption, node)
+        doubt = _failback_race_remark(history, interruption, node) or _slowdown_remark(
+            history, interruption, node, detected
+        )
         if not doubt and 0 < window_ns < _TAKEOVER_START_NS:
             doubt = f"; but {owner} was a member again {window_ns / SECOND:.1f} s after a takeover became possible"
         knew = f" and had detected the loss at {history.at(detected.t_ns)}" if detected else ""
@@ -74,7 +77,7 @@ def _judge_wait(history: History, tally: Tally, interruption: Interruption, was_
             Verdict.UNKNOWN if doubt else Verdict.FAIL,
             span,
             f"{name} was lost with {owner} at {history.at(span.start_ns)} and came back only with it, at "
-            f"{history.at(span.end_ns)}, though {node} was unaffected by the faults{knew}{doubt}",
+            f"{history.at(span.end_ns)}, though {node} could have run it{knew}{doubt}",
             interruption.event,
             detected,
             unless=uses or expected_outage(history, name, span),
@@ -126,6 +129,16 @@ def _takeover_window_ns(history: History, interruption: Interruption, node: str,
         return FOREVER
     possible_ns = detected.t_ns + to_ns(fencing.required_sbd.message_wait)
     return _rejoined_ns(history, interruption, node, detected.t_ns) - possible_ns
+
+
+def _slowdown_remark(history: History, interruption: Interruption, node: str, detected: Event | None) -> str:
+    """Return a clause for the message if a fault slowed ``node`` down until the old owner was a member again."""
+    if detected is None:
+        return ""
+    window = Span(detected.t_ns, _rejoined_ns(history, interruption, node, detected.t_ns))
+    slowdowns = (record for record in faults_during(history, window) if node in record.begin.targets)
+    slowdown = first(record for record in slowdowns if record.impact.slower_s > window.seconds)
+    return f"; but {slowdown.title} slowed it down for the {window.seconds:.1f} s that it had" if slowdown else ""
 
 
 def _failback_race_remark(history: History, interruption: Interruption, node: str) -> str:
