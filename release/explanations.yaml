@@ -126,3 +126,6 @@ web-iscsi 13: >-
 web-iscsi-3 4: >-
   true finding: a node was shut down while another was still booting. The third lost quorum, and wait_for_all then kept two
   nodes waiting for the third.
+web-iscsi-3 10: >-
+  true finding: the active node was 200 times slower, but stayed in Corosync's membership. Pacemaker looped in its election,
+  and neither fenced the node nor moved the service.
