@@ -12,6 +12,7 @@ from fenceline.model.common_impacts import MONITOR_TIMEOUT_S
 from fenceline.model.declared_daemons import Options
 from fenceline.model.log_format import LogFormat
 from fenceline.model.stack import Quorum, StackModel
+from fenceline.model.storage import storage_kinds_in
 from fenceline.model.strict import Name, SingleLine, Strict
 from fenceline.model.topology_view import TopologyView
 from fenceline.model.units import Duration, parse_duration
@@ -240,7 +241,9 @@ class PacemakerSettings(StackModel):
     def placement_s(self, topology: TopologyView, service: str) -> float:
         # Only the next monitor updates a promotion score or the ping attribute.
         replicated = topology.services[service].group if topology.is_replicated(service) else ()
-        monitors_s = [getattr(resource, "monitor", 0.0) for resource in (*topology.storage.drbd, *replicated)]
+        disks = (clone.managed for kind in storage_kinds_in(topology) for clone in kind.promotables(topology))
+        monitors_s = [action.interval for disk in disks for action in disk.actions]
+        monitors_s += [getattr(resource, "monitor", 0.0) for resource in replicated]
         return max([self.notice_s, self.ping.monitor + self.ping.dampen if self.ping else 0.0, *monitors_s])
 
     def clears_failures(self, topology: TopologyView, service: str) -> bool:
