@@ -129,3 +129,38 @@ web-iscsi-3 4: >-
 web-iscsi-3 10: >-
   true finding: the active node was 200 times slower, but stayed in Corosync's membership. Pacemaker looped in its election,
   and neither fenced the node nor moved the service.
+web-iscsi-qdevice 11: >-
+  true finding: as services-3 4. The stop of a hung nginx left its port open.
+web-iscsi-sbd 1: >-
+  true finding: the membership split while Pacemaker started on a node. That node started the service without fencing its
+  peer. The baseline has this defect for another topology.
+web-iscsi-sbd 10: >-
+  true finding: SBD aborted its start on the standby while the storage was off. With Corosync but no Pacemaker on that node,
+  the other one blocked all starts.
+web-nfs-heartbeat 1: >-
+  true finding: in the baseline. Heartbeat does not monitor its resources.
+web-nfs-heartbeat 3: >-
+  true finding: in the baseline. Heartbeat does not monitor its resources.
+web-nfs-heartbeat 7: >-
+  true finding: in the baseline. Without fencing, a node that has lost Heartbeat keeps the service.
+web-nfs-heartbeat 8: >-
+  true finding: in the baseline. Without fencing, a paused node resumes beside its successor.
+web-nfs-heartbeat 10: >-
+  true finding: in the baseline. Heartbeat does not monitor its resources.
+web-nfs-heartbeat 11: >-
+  true finding: the owner was back while the takeover still waited for NFS. Heartbeat handed the service back, the takeover
+  went on, and both nodes ran it.
+web-nfs-heartbeat 13: >-
+  true finding: in the baseline. Heartbeat does not monitor its resources.
+web-remote 2: >-
+  true finding: pacemaker-remoted 2.1.5 exits on SIGTERM without waiting for its resources to stop, so a clean stop gets the
+  node fenced. Pacemaker's pull request 3008 fixed this regression.
+web-remote 3: >-
+  true finding: as web-remote 2.
+web-remote 8: >-
+  true finding: pacemaker-remoted did not accept a new member's connection after the old one had hung, and the remote node
+  was fenced. The baseline has this.
+web-remote 9: >-
+  true finding: as web-remote 2. The fencing came only after the DC had waited 81 s for a lost probe.
+web-remote 10: >-
+  true finding: as web-remote 2.
