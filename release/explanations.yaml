@@ -164,3 +164,9 @@ web-remote 9: >-
   true finding: as web-remote 2. The fencing came only after the DC had waited 81 s for a lost probe.
 web-remote 10: >-
   true finding: as web-remote 2.
+web-upgrade 10: >-
+  true finding: on a node that could open no files, pacemakerd shut the cluster software down for good. The other node had
+  just been reset, and waited for it because of wait_for_all.
+web-upgrade 11: >-
+  true finding: the owner was rebooted while its controller kept crashing, so Pacemaker exited without stopping the service.
+  The other node had never seen it as a member, and took over without fencing.
