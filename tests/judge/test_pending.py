@@ -427,3 +427,10 @@ def test_the_time_for_a_failback_follows_the_settings():
     assert placement_s("haproxy-keepalived", {"stack": {"preempt_delay": "15s"}}) > 15
     assert placement_s("ledger-drbd", {"storage": {"drbd": [{"name": "r0", "monitor": "31s"}]}}) == 31
     assert placement_s("pgsql-patroni", {}) == 0
+
+
+@pytest.mark.xfail(strict=True, reason="a step does not wait for the failback that follows an expired failure")
+def test_the_time_for_a_failback_covers_the_failure_timeout():
+    changes = {"stack": {"resource_defaults": {"failure-timeout": "90s"}}}
+    topology = load_with_overrides("web-iscsi", (), changes, "the test")
+    assert topology.stack.placement_s(topology, "web") >= 90

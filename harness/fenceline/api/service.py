@@ -181,7 +181,7 @@ def last_failure_ns(context: ScenarioContext, service: str, within_s: float, cls
 
 
 def expect_outage(context: ScenarioContext, service: str, within_s: float) -> None:
-    """Assert that a probe fails in time, and so do all of the next quarter of a second. One lost probe is no outage."""
+    """Assert that an outage begins in time: a probe fails, and no probe sent in the next 0.25 s is answered."""
     log, what = context.run.log, f"{service} not answering"
 
     def first_event(predicate: Callable[[Event], bool], since_ns: int, until_ns: int) -> Request | None:
@@ -217,8 +217,8 @@ def only_answered_by(context: ScenarioContext, service: str, name: str, seconds:
     A director answers through its real servers, while it has the VIP.
     """
     settings, responder = context.cluster.topology.services[service], _responders(context, service)
-    is_owner = settings.active == "one" and name not in settings.real_servers
-    vips = {str(vip.address) for vip in settings.vips if is_owner}
+    must_hold_vips = settings.active == "one" and name not in settings.real_servers
+    vips = {str(vip.address) for vip in settings.vips if must_hold_vips}
 
     def is_from_machine(reply: Event) -> bool:
         return isinstance(reply, Request) and name in (reply.sender, responder(reply))

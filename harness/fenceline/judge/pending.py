@@ -11,7 +11,6 @@ from dataclasses import dataclass, replace
 from functools import reduce
 from itertools import pairwise, product
 from operator import or_
-from typing import cast
 
 from fenceline.core.clock import SECOND
 from fenceline.judge.check_results import TimeLimit
@@ -298,12 +297,12 @@ def _returning_members(history: History) -> Iterator[PendingItem]:
     """Yield the members that a healed fault had taken out, and that have no quorum yet."""
     topology, now_ns, impact = history.topology, history.log_end_ns, _unhealed_impact(history)
     return_ns = to_ns(topology.boot_time + _BOOT_S + topology.stack.election_s)
-    is_back = {held.node for held in history.quorate() if held.ended is Ended.OPEN}
+    quorate = {held.node for held in history.quorate() if held.ended is Ended.OPEN}
     for (_, record), node in product(_injected_faults(history), topology.cluster_nodes):
         stays_off = topology.fencing.action == "off" and history.power_at(node, now_ns) == OFF
-        may_return = record.healed_ns and node in _taken_out(topology, record.impact) - _taken_out(topology, impact)
-        if may_return and node not in is_back and not stays_off:
-            yield PendingItem(f"the return of {node}", cast(int, record.healed_ns) + return_ns)
+        may_return = node in _taken_out(topology, record.impact) - _taken_out(topology, impact) and not stays_off
+        if record.healed_ns and may_return and node not in quorate:
+            yield PendingItem(f"the return of {node}", record.healed_ns + return_ns)
 
 
 def _taken_out(topology: Topology, impact: Impact) -> frozenset[str]:
@@ -321,12 +320,12 @@ def _failbacks(history: History) -> Iterator[PendingItem]:
     for name, service in topology.services.items() if healed_ns else ():
         has_moved = owner_at(history, name, now_ns) != owner_at(history, name, history.ready_ns)
         if service.active == "one" and has_moved and (seconds := topology.stack.placement_s(topology, name)):
-            repaired_ns = max(*healed_ns, *_rejoined_ns(history), 0)
+            repaired_ns = max([*healed_ns, *_rejoined_ns(history)])
             yield PendingItem(f"a possible failback of {name}", repaired_ns + to_ns(seconds + _FIRST_ACTION_S))
 
 
 def _rejoined_ns(history: History) -> Iterator[int]:
-    """Yield when a member saw another one join, and when a DRBD replica caught up, or now if it still does."""
+    """Yield the times at which a member joined or a DRBD resync ended. A running resync yields the log's end."""
     for node in history.topology.cluster_nodes:
         views, disks = history.of(View, node), history.of(DrbdDisk, node)
         yield from (view.t_ns for before, view in pairwise(views) if view.members - before.members)

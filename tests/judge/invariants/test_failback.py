@@ -9,7 +9,7 @@ import pytest
 from fenceline.judge.pending import pending_items
 from fenceline.judge.timeline.history import History
 from fenceline.model.impact import Impact
-from fenceline.model.load import load_topology, parse_topology
+from fenceline.model.load import load_topology, load_with_overrides, parse_topology
 from fenceline.model.verdict import Verdict
 from tests.judge.logs import A, B, Log, ns, pass_if_not_applicable, topology
 
@@ -185,3 +185,10 @@ def test_heartbeat_fails_back_only_to_a_node_that_rejoins(joined, verdict):
     if joined:
         log.off(8, "node1", "power_off").power(9, "node1", "on").quorum(15, "node1", True, "node1", "node2")
     assert add_recovery_check(log, 20).end(80).check("failback").verdict is verdict
+
+
+@pytest.mark.xfail(strict=True, reason="the invariant skips services that follow a promoted replica")
+def test_failback_is_checked_on_drbd():
+    changes = {"services": {"ledger": {"domain": {"failback": True}}}}
+    result = Log(load_with_overrides("ledger-drbd", (), changes, "the test")).check("failback")
+    assert result.reason == "the cluster was never found recovered"

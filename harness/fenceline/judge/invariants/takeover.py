@@ -138,7 +138,7 @@ def _slowdown_remark(history: History, interruption: Interruption, node: str, de
     window = Span(detected.t_ns, _rejoined_ns(history, interruption, node, detected.t_ns))
     slowdowns = (record for record in faults_during(history, window) if node in record.begin.targets)
     slowdown = first(record for record in slowdowns if record.impact.slower_s > window.seconds)
-    return f"; but {slowdown.title} slowed it down for the {window.seconds:.1f} s that it had" if slowdown else ""
+    return f"; but {slowdown.title} slowed it down, and it had only {window.seconds:.1f} s" if slowdown else ""
 
 
 def _failback_race_remark(history: History, interruption: Interruption, node: str) -> str:

@@ -172,9 +172,10 @@ class KeepalivedDiagnosis(Diagnosis):
             text = f"{node} accepted no advertisement and became master{self.since_fault(master.t_ns)}"
             peers = failure.settings.all(_CONF, r"[\d.]+$", section="^vrrp_instance")
             sources = failure.settings.all(_CONF, "unicast_src_ip")
-            are_known = {source.node for source in sources} >= set(self.history.topology.cluster_nodes)
+            # The files of a node that hangs or is off are missing.
+            has_all_sources = {source.node for source in sources} >= set(self.history.topology.cluster_nodes)
             addresses = {source.value for source in sources}
-            if stray := first(peer for peer in peers if are_known and peer.text not in addresses):
+            if stray := first(peer for peer in peers if has_all_sources and peer.text not in addresses):
                 deaf = f"the directors did not hear each other, because the peer of {stray.node} is no director"
                 yield Cause(deaf, f"the unicast_peer {stray} on {stray.node}")
             is_brief = record and record.begin.targets and record.span.end_ns <= span.end_ns + 5 * SECOND
