@@ -429,8 +429,8 @@ def test_the_time_for_a_failback_follows_the_settings():
     assert placement_s("pgsql-patroni", {}) == 0
 
 
-@pytest.mark.xfail(strict=True, reason="a step does not wait for the failback that follows an expired failure")
-def test_the_time_for_a_failback_covers_the_failure_timeout():
-    changes = {"stack": {"resource_defaults": {"failure-timeout": "90s"}}}
-    topology = load_with_overrides("web-iscsi", (), changes, "the test")
-    assert topology.stack.placement_s(topology, "web") >= 90
+def test_a_failback_may_follow_the_cleanup_of_a_failure():
+    """Until then, or until its failure-timeout, only the failure keeps a service without stickiness off its node."""
+    log = failed_over_and_healed().quorum(22, A, True, A, B)
+    log.add(50, "scenario", None, "recovery", cleaned=["web-nginx monitor on rs-01: not running"])
+    assert [[what for what, _ in pending_at(log, at)] for at in (49, 51, 65)] == [[], ["a possible failback of web"], []]

@@ -40,6 +40,7 @@ from fenceline.model.event import (
     HostWait,
     Paused,
     PoweredOff,
+    Recovery,
     Request,
     ResourceAction,
     Status,
@@ -317,6 +318,8 @@ def _failbacks(history: History) -> Iterator[PendingItem]:
         for _, record in _injected_faults(history)
         if record.healed_ns and record.begin.fault != COMMAND
     ]
+    # The recovery ends with a cleanup, which has the effect of an expired failure-timeout, however long that is.
+    healed_ns += [recovery.t_ns for recovery in history.of(Recovery) if not recovery.skipped]
     for name, service in topology.services.items() if healed_ns else ():
         has_moved = owner_at(history, name, now_ns) != owner_at(history, name, history.ready_ns)
         if service.active == "one" and has_moved and (seconds := topology.stack.placement_s(topology, name)):

@@ -72,9 +72,10 @@ def fail_back(log: Log, t: float) -> Log:
     return log.mount(t + 1, A).vip(t + 1, A).listen(t + 1, A)
 
 
-def test_a_missing_failback_fails():
+@pytest.mark.parametrize("meta", [{}, {"resource-stickiness": "100"}])
+def test_a_missing_failback_fails(meta):
     """Stickiness that was left over from a test keeps the service on its current node."""
-    result = failed_over().end(90).check("failback")
+    result = failed_over(meta=meta).end(90).check("failback")
     assert result.verdict is FAIL
     for fragment in ("web was still on rs-02", "60.0 s after the cluster had recovered", f"should fail back to {A}"):
         assert fragment in result.reason
@@ -88,7 +89,6 @@ def test_a_missing_failback_fails():
         ("its domain has no failback", lambda: failed_over(domain={"nodes": [A, B]})),
         ("it has no preferred node", lambda: failed_over(domain={"nodes": [A, B], "ordered": False, "failback": True})),
         ("it is where it belongs", lambda: failed_over(domain={"nodes": [B, A], "failback": True})),
-        ("stickiness keeps it in place", lambda: failed_over(meta={"resource-stickiness": "100"})),
         (
             "something else happened",
             lambda: failed_over().fault(40, "move", B, id=2, impact=Impact(disturbed=frozenset({"web"}))),
@@ -187,8 +187,17 @@ def test_heartbeat_fails_back_only_to_a_node_that_rejoins(joined, verdict):
     assert add_recovery_check(log, 20).end(80).check("failback").verdict is verdict
 
 
-@pytest.mark.xfail(strict=True, reason="the invariant skips services that follow a promoted replica")
-def test_failback_is_checked_on_drbd():
-    changes = {"services": {"ledger": {"domain": {"failback": True}}}}
-    result = Log(load_with_overrides("ledger-drbd", (), changes, "the test")).check("failback")
-    assert result.reason == "the cluster was never found recovered"
+@pytest.mark.parametrize(("monitor", "verdict"), [("10s", FAIL), ("60s", PASS)])
+def test_failback_on_drbd_is_due_after_the_next_monitor(monitor, verdict):
+    changes = {
+        "services": {"ledger": {"domain": {"failback": True}}},
+        "storage": {"drbd": [{"name": "r0", "monitor": monitor}]},
+    }
+    log = Log(load_with_overrides("ledger-drbd", (), changes, "the test"))
+    service = log.topology.services["ledger"]
+    for node in ("node1", "node2"):
+        log.power(0, node, "on", baseline=True).quorum(0.1, node, True, "node1", "node2")
+    log.add(0.2, "guest", "node2", "mount", source="/dev/drbd0", mountpoint="/srv/ledger", fstype="ext4", mounted=True)
+    log.add(0.2, "guest", "node2", "address", ip=str(service.vip.address), device="eth1", present=True)
+    log.add(0.2, "guest", "node2", "listen", port=service.port, present=True).ready(1)
+    assert add_recovery_check(log, 10).end(70).check("failback").verdict is verdict

@@ -40,9 +40,10 @@ class MissingFailback:
     order=185,
     needs_healing=True,
     violated_when=(
-        "A service with `failback: true` was not back on its preferred node 30 s (plus `preempt_delay`) after the "
-        "cluster had recovered, either between two faults or at the end. This does not apply if other services "
-        "affect its placement, or if Pacemaker places it with a promoted replica, as on DRBD."
+        "A service with `failback: true` was not back on its preferred node 30 s after the cluster had recovered, "
+        "either between two faults or at the end. `preempt_delay`, or the monitor interval of a replica, is added. "
+        "This does not apply if other services affect its placement, or if the cluster runs configuration files of "
+        "its own without a `preempt_delay`."
     ),
 )
 def failback(history: History) -> CheckResult:
@@ -71,9 +72,11 @@ def failback(history: History) -> CheckResult:
 
 def missing_failbacks(history: History) -> Iterator[MissingFailback]:
     """Yield each service that stayed off its preferred node after a recovery, past its deadline or to the log's end."""
-    topology = history.topology
-    within_s = _WITHIN_S + (topology.stack.failback_s or 0)
+    topology, stack = history.topology, history.topology.stack
     for name in _failback_services(topology):
+        # Only the next monitor updates the promotion score of a replica.
+        is_promoted = stack.manages_resources and spans_nodes(topology, name)
+        within_s = _WITHIN_S + (stack.placement_s(topology, name) if is_promoted else stack.failback_s or 0)
         for healthy in _healthy_spans(history):
             limit = TimeLimit(healthy.start_ns, within_s)
             waiting = history.logged(Span(healthy.start_ns, limit.due_ns))
@@ -117,11 +120,7 @@ def _failback_services(topology: Topology) -> list[str]:
     return [
         name
         for name, service in topology.services.items()
-        if service.domain.failback
-        and topology.stack.failback_s is not None
-        and "resource-stickiness" not in service.meta
-        # A replicated service follows the promoted replica, whatever its failover domain prefers.
-        if is_independent(topology, name) and not (topology.stack.manages_resources and spans_nodes(topology, name))
+        if service.domain.failback and topology.stack.failback_s is not None and is_independent(topology, name)
     ]
 
 
