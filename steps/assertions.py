@@ -7,15 +7,17 @@ from collections.abc import Sequence
 from dataclasses import asdict
 from typing import cast
 
-from fenceline.api.ownership import expect_recovery, expect_state, resources_held
+from fenceline.api.ownership import expect_recovery, expect_state, powered_nodes, resources_held
 from fenceline.api.scenario import Scenario
-from fenceline.api.service import expect_outage, only_answered_by, served_by
+from fenceline.api.service import expect_outage, expect_return, only_answered_by, served_by
 from fenceline.api.step_patterns import phrase, then, when
 from fenceline.core.errors import CheckFailed, ClusterSilent
 from fenceline.faults.admin.cluster_software import configuration_digests
 from fenceline.guest import audit
 from fenceline.judge.registry import INVARIANTS
-from fenceline.machines.protocol import Power
+from fenceline.judge.timeline.history import History
+from fenceline.judge.timeline.intervals import Ended
+from fenceline.judge.timeline.ownership import resource_intervals
 from fenceline.model.event import (
     Audit,
     Event,
@@ -109,9 +111,8 @@ def restarted_in_place(context: ScenarioContext, service: str, node: str, second
         float(seconds),
         f"{service}'s daemon restarted on {name}",
     )
-    reply = context.since_fault.expect_event(
-        served_by(context, service, start.t_ns - start.late_ns, name), float(seconds), f"{service} answered by {name}"
-    )
+    is_served = served_by(context, service, start.t_ns - start.late_ns, name)
+    reply = expect_return(context, service, is_served, float(seconds), f"{service} answered by {name}")
     _require_same_boot(context, name, reply, f"did not restart {service}")
     since_ns = context.moments.fault_step_start_ns
     for other in filter(good_reply(service, since_ns), context.run.log.events()) if settings.active == "one" else ():
@@ -181,20 +182,28 @@ def _first_reported_state(context: ScenarioContext, nodes: Sequence[str]) -> Clu
 
 @then(phrase(r"<service> runs nowhere within <seconds>"))
 def runs_nowhere(context: ScenarioContext, service: str, seconds: str) -> None:
-    cluster = context.cluster
-
     def problem() -> str:
-        running = (node for node in cluster.topology.service_nodes if cluster.machine(node).power() is Power.ON)
-        return next((f"{node} holds one" for node in running if resources_held(context, node, service)), "")
+        holders = (node for node in powered_nodes(context) if resources_held(context, node, service))
+        return next((f"{node} holds one" for node in holders), "")
 
     expect_state(context, float(seconds), f"no node to hold a resource of {service}", problem)
 
 
 @then(phrase(r"<node> stops <service> within <seconds>"))
 def node_stops(context: ScenarioContext, node: str, service: str, seconds: str) -> None:
+    """Assert that a node releases all resources of a service. Losing them with its power is no stop."""
     name = context.node(node)
     what = f"{name} to have stopped {service}"
     expect_state(context, float(seconds), what, lambda: ", ".join(resources_held(context, name, service)))
+    history, since_ns = History(context.run.log.events(), context.cluster.topology), context.moments.round_start_ns
+    endings = {
+        owner: {held.ended for held in resource_intervals(history, service, owner) if held.span.end_ns >= since_ns}
+        for owner in (name, *history.topology.service_nodes)
+    }
+    if endings[name] & {Ended.OFF, Ended.AGENT_RESTARTED}:
+        raise CheckFailed(f"{name} did not stop {service}: it still held a resource when it went off")
+    if any(endings.values()) and not endings[name]:
+        raise CheckFailed(f"{name} did not stop {service}: it was not running it")
 
 
 @then(phrase(r"<node> rejoins within <seconds>"))

@@ -2,10 +2,10 @@
 
 from __future__ import annotations
 
-from typing import cast
-
+from fenceline.api.ownership import expect_state
 from fenceline.api.step_patterns import phrase, then, when
-from fenceline.faults.base import OnNode
+from fenceline.core.errors import Undecided
+from fenceline.model.event import Status, events_of
 from fenceline.scenario.context import ScenarioContext
 from fenceline.scenario.step_requirements import injects
 
@@ -18,17 +18,21 @@ def holder_into_standby(context: ScenarioContext, node: str) -> None:
 
 @then(phrase(r"the connection to <node> is held by another member within <seconds>"))
 def held_by_another(context: ScenarioContext, node: str, seconds: str) -> None:
-    """Assert that a member holds the connection, and that this member is neither lost nor in standby."""
+    """Assert that another member than before the fault holds the connection, and that this member is not lost."""
     name = context.node(node)
-    in_standby = {cast(OnNode, active.fault).node for active in context.cluster.faults.active_by_name("standby")}
+    before = _holder_before_fault(context, name)
 
-    def is_held() -> bool:
+    def problem() -> str:
         holder = context.state().holder(name)
-        return holder not in {None, *in_standby} and not context.faults.is_lost(holder)
+        has_moved = holder not in (None, before) and not context.faults.is_lost(holder)
+        return "" if has_moved else f"{holder or 'no member'} holds it"
 
-    context.since_fault.expect_condition(
-        is_held,
-        float(seconds),
-        f"a member other than {', '.join(sorted(in_standby)) or 'those that are lost'} to hold the "
-        f"connection to {name}",
-    )
+    expect_state(context, float(seconds), f"a member other than {before} to hold the connection to {name}", problem)
+
+
+def _holder_before_fault(context: ScenarioContext, remote: str) -> str:
+    for status in reversed(events_of(Status, context.run.log.events())):
+        for resource in status.resources if status.t_ns <= context.moments.last_fault_ns else ():
+            if resource["name"] == remote and resource["nodes"]:
+                return resource["nodes"][0]
+    raise Undecided(f"no member was seen to hold a connection to {remote} before the fault")

@@ -329,6 +329,20 @@ def test_node_stops(context):
     green(assertions.node_stops, context, A, "web", "5")
 
 
+def test_a_service_on_a_hung_node_does_not_run_nowhere(context):
+    context.cluster.holdings = {"rs-02": ["mount /srv/www"]}
+    context.cluster.machines["rs-02"].state = Power.PAUSED
+    red(assertions.runs_nowhere, context, "web", SOON, match="rs-02 holds one")
+
+
+@pytest.mark.parametrize(("node", "message"), [(A, "when it went off"), (B, "was not running it")])
+def test_neither_a_fenced_nor_an_idle_node_stops_a_service(context, emit, node, message):
+    emit("rs-01", "listen", port=80, present=True)
+    context.clock.sleep(0.1)
+    emit("rs-01", "power.off", why="fence")
+    red(assertions.node_stops, context, node, "web", "5", match=message)
+
+
 def test_rejoins(context):
     cluster = context.cluster
     green(assertions.rejoins, context, A, SOON)

@@ -110,6 +110,12 @@ def test_a_stray_reply_is_no_relocation(cut, stream):
         green(assertions.relocates, cut, "web", B, "9")
 
 
+def test_a_restart_is_not_over_while_writes_still_fail(cut):
+    cut.run.log.record("guest", "rs-02", "listen", {"port": 80, "present": True})
+    with workload(cut, writes_fail=lambda t: 0.2 < t < 8):
+        red(assertions.restarted_in_place, cut, "web", B, "5", match="steady reads and writes: not within 5 s")
+
+
 def test_a_relocation_is_not_over_while_some_requests_still_fail(cut):
     with workload(cut, reads_fail=lambda t: 0.2 < t < 8 and t % 0.2 < 0.1):
         red(assertions.relocates, cut, "web", B, "3", match="steady reads and writes")

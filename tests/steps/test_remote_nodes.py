@@ -35,6 +35,12 @@ def test_connection_held_by_another_member(context):
     green(remote_nodes.held_by_another, context, "node remote1", "5")
 
 
+def test_a_connection_that_has_not_moved_is_not_held_by_another_member(context):
+    context.state()
+    context.moments.mark_fault()
+    red(remote_nodes.held_by_another, context, "node remote1", "0.2", match="node1 holds it")
+
+
 def test_missing_connection(context):
     with pytest.raises(ClusterError, match="node2 is not a remote node"):
         remote_nodes.holder_into_standby(context, "node node2")

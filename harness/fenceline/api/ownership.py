@@ -73,14 +73,14 @@ def mounts_of(context: ScenarioContext, service: str) -> list[str]:
     raise Undecided(f"{service} has no file system")
 
 
-def _powered_nodes(context: ScenarioContext) -> list[str]:
+def powered_nodes(context: ScenarioContext) -> list[str]:
     """Return the nodes that can hold a resource. A paused one does: it carries on when it resumes."""
     cluster = context.cluster
     return [node for node in cluster.topology.service_nodes if cluster.machine(node).power() is not Power.OFF]
 
 
 def _holders(context: ScenarioContext, resource: str) -> list[str]:
-    return [node for node in _powered_nodes(context) if resource in context.cluster.agents.holdings_of(node)]
+    return [node for node in powered_nodes(context) if resource in context.cluster.agents.holdings_of(node)]
 
 
 def expect_holder(
@@ -117,7 +117,7 @@ def runs_on(context: ScenarioContext, service: str, node: str, within_s: float |
     name, cluster = context.node(node), context.cluster
 
     def problem() -> str:
-        holders = [other for other in _powered_nodes(context) if resources_held(context, other, service)]
+        holders = [other for other in powered_nodes(context) if resources_held(context, other, service)]
         if name not in holders or (holders != [name] and cluster.topology.services[service].active == "one"):
             return f"its resources are on {' and '.join(holders) or 'no node'}"
         if not cluster.is_running(name) or name not in cluster.state().owners(service):

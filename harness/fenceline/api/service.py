@@ -124,14 +124,15 @@ def expect_served_by(context: ScenarioContext, service: str, node: str, within: 
 
 def expect_return(
     context: ScenarioContext, service: str, is_served: Callable[[Event], bool], within: float, what: str
-) -> None:
-    """Assert that a reply matches ``is_served``, and that the outage is over, ``within`` seconds after the fault."""
+) -> Event:
+    """Return the first reply that matches ``is_served``. Its outage must be over ``within`` seconds after the fault."""
     reply = context.since_fault.expect_event(is_served, within, what)
     context.since_fault.expect_in_time(
         lambda due_ns: context.judge.steady_since_ns(service, reply.t_ns, due_ns),
         within,
         f"{what}, with steady reads and writes",
     )
+    return reply
 
 
 def served_by(context: ScenarioContext, service: str, since_ns: int, node: str) -> Callable[[Event], bool]:
