@@ -41,7 +41,17 @@ PARTS = {
     "hosts": "Other hosts and users",
 }
 PASS, SKIPPED = "PASS", "skipped"
-_CODE = "harness", "steps", "features", "topologies", "nightly", "script", "pyproject.toml", "release/*.py"
+_CODE = (
+    "harness",
+    "steps",
+    "features",
+    "topologies",
+    "nightly",
+    "script",
+    "pyproject.toml",
+    "release/*.py",
+    "release/*.sh",
+)
 _AS_USER = "unshare --user --map-user=1000 --map-group=1000 "
 _WHEEL = "script/installed --driver=uml"
 _HOST_CHECKS = {
@@ -50,6 +60,8 @@ _HOST_CHECKS = {
     "the wheel on Debian 13, as root": f"script/bare trixie sh -c 'script/bootstrap && {_WHEEL}'",
     "the wheel on Debian 13, as an ordinary user": f"script/bare trixie sh -c 'script/bootstrap && {_AS_USER}{_WHEEL}'",
     "the contract of the live faults": ".venv/bin/python -m benchmarks.attach.contract",
+    "attach through a jump host": ".venv/bin/python -m benchmarks.attach.access --release bookworm",
+    "provisioning by script, sweep and --keep-on-failure": ".venv/bin/pytest release/test_workflows.py",
     "KVM on Debian 13": "script/check-kvm-host",
 }
 
@@ -97,6 +109,7 @@ def all_checks() -> Iterator[Check]:
         for fault in ("packet_drop", "power_off", "cpu_overload"):
             test = f"release/test_storage_faults.py::test_{fault}"
             yield Check("drivers", f"{fault} on {driver}", f"script/features {test} --driver={driver} {options}")
+    yield Check("drivers", "fence_virsh on libvirt", f"script/features -m libvirt --driver=libvirt {options}")
     nightly = yaml.safe_load((ROOT / "nightly/plan.yaml").read_text())
     topologies = nightly["topologies"]
     for number, topology in enumerate(topologies):

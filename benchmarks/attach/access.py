@@ -17,7 +17,7 @@ from pathlib import Path
 from tempfile import TemporaryDirectory
 
 from benchmarks.attach.cases import GOOD, ISCSI
-from benchmarks.attach.site import FENCELINE, Site, running_site
+from benchmarks.attach.site import FENCELINE, Site, run, running_site
 from fenceline.attach import audit
 from fenceline.attach.agent import FOLDER
 
@@ -86,6 +86,9 @@ def main() -> int:
             site.on_node(_NODE, cause.replace("JUMP", jump_address))
             results.append(is_refused(site, failure, words))
             site.on_node(_NODE, remedy)
+        plan = run(*site.on_controller(FENCELINE, "acceptance", "--live", "--dry-run"), cwd=site.project)
+        print(plan)
+        results.append("drop packets with" in plan and "power: fence_ipmilan" in plan)
         command = site.live_command("hang", GOOD["iscsi-hang"].steps)
         results.append(subprocess.run(command, cwd=site.project, timeout=600, check=False).returncode == 0)
     return int(not all(results))
