@@ -3,6 +3,8 @@
 from __future__ import annotations
 
 import contextlib
+import hashlib
+import re
 from collections.abc import Sequence
 from dataclasses import asdict
 from typing import cast
@@ -22,8 +24,10 @@ from fenceline.model.event import (
     Audit,
     Event,
     Listen,
+    LoggedLine,
     PoweredOn,
     View,
+    events_of,
     good_reply,
     is_event,
 )
@@ -244,8 +248,9 @@ def outage_at_most(context: ScenarioContext, service: str, seconds: str) -> None
 def audited(context: ScenarioContext) -> None:
     context.settle()
     cluster = context.cluster
+    mountpoints = [each.mountpoint for service in cluster.topology.services.values() for each in service.filesystems]
     audits = [
-        audit.parse(node, cluster.session(node).run(audit.command(cluster.stack.logs), within=30).out)
+        audit.parse(node, cluster.session(node).run(audit.command(cluster.stack.logs, mountpoints), within=30).out)
         for node in cluster.topology.cluster_nodes
         if cluster.is_running(node)
     ]
@@ -253,6 +258,11 @@ def audited(context: ScenarioContext) -> None:
     problems = [problem for node_audit in audits for problem in node_audit.problems()]
     if problems:
         raise CheckFailed("; ".join(problems))
+    # A crash often gets its node fenced, and dmesg starts anew with each boot.
+    node_logs = context.run.log.node_logs
+    for line in events_of(LoggedLine, node_logs.lines.events()) if node_logs else ():
+        if re.search(audit.CRASH, line.line):
+            raise CheckFailed(f"{line.node}: a process crashed: {line.line}")
 
 
 @then("all nodes have the same configuration")
@@ -260,6 +270,8 @@ def audited(context: ScenarioContext) -> None:
 def same_configuration(context: ScenarioContext) -> None:
     context.settle()
     digests = configuration_digests(context.cluster)
+    if silent := [node for node, digest in digests.items() if digest == hashlib.sha256().hexdigest()]:
+        raise CheckFailed(f"Pacemaker reports no configuration on {', '.join(silent)}")
     if len(set(digests.values())) != 1:
         raise CheckFailed(
             "the nodes' configurations differ: "

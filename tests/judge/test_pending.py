@@ -433,4 +433,8 @@ def test_a_failback_may_follow_the_cleanup_of_a_failure():
     """Until then, or until its failure-timeout, only the failure keeps a service without stickiness off its node."""
     log = failed_over_and_healed().quorum(22, A, True, A, B)
     log.add(50, "scenario", None, "recovery", cleaned=["web-nginx monitor on rs-01: not running"])
-    assert [[what for what, _ in pending_at(log, at)] for at in (49, 51, 65)] == [[], ["a possible failback of web"], []]
+    assert [[what for what, _ in pending_at(log, at)] for at in (49, 51, 65)] == [
+        [],
+        ["a possible failback of web"],
+        [],
+    ]

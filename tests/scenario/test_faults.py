@@ -20,3 +20,12 @@ def test_a_lone_power_cut_follows_an_acknowledged_record(topology, active, waits
     ScenarioFaults(context).inject("power-off", node="a")
     calls = [name for name, *_ in context.cluster.method_calls]
     assert calls == ["append_client.wait_acknowledged"] * waits + ["faults.inject"]
+
+
+@pytest.mark.parametrize("heal", [ScenarioFaults.heal_all, lambda faults: faults.heal("standby")])
+def test_deadlines_include_the_time_that_a_healing_takes(context, monkeypatch, heal):
+    active = context.faults.inject("standby", node="rs-02")
+    context.clock.sleep(5)
+    monkeypatch.setattr(type(active.fault), "confirm_healed", lambda *_: context.clock.sleep(60) or {})
+    heal(context.faults)
+    assert context.clock.now_ns() - context.since_fault.begin_ns == pytest.approx(60e9, abs=1e9)

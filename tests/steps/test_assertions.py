@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import hashlib
+
 import pytest
 
 from fenceline.core.errors import ClusterError, ClusterSilent, FaultError, Undecided
@@ -376,6 +378,24 @@ def test_same_configuration(context):
     green(assertions.same_configuration, context)
     context.cluster.sessions["rs-02"].answer = lambda command: (0, "a0b1  -\n")
     red(assertions.same_configuration, context, match="rs-01 5f1e, rs-02 a0b1")
+
+
+def test_no_configuration_is_not_the_same_configuration(context):
+    for session in context.cluster.sessions.values():
+        session.answer = lambda command: (0, f"{hashlib.sha256().hexdigest()}  -\n")
+    red(assertions.same_configuration, context, match="no configuration on rs-01, rs-02")
+
+
+def test_the_audit_covers_the_file_systems_of_the_services(context):
+    for session in context.cluster.sessions.values():
+        session.answer = lambda command: (0, "df /dev/sdb 100 97 3 97% /srv/www" if "/srv/www" in command else "")
+    red(assertions.audited, context, match="/srv/www has only 3 % free")
+
+
+def test_a_service_does_not_stay_on_a_node_that_reboots(context, emit, reply):
+    context.clock.soon(1, lambda: emit("rs-01", "power.off", why="fence"))
+    with keep(context, reply, "rs-01"):
+        red(assertions.stays, context, "web", A, "5", match="rs-01 went off")
 
 
 def test_audited(context):

@@ -18,7 +18,7 @@ from fenceline.observe.node_logs import NodeLogs
 from fenceline.scenario.feature_checks import _misspelling_hint, step_definitions
 from fenceline.scenario.manual_actions import manual_action
 from fenceline.scenario.step_requirements import matches
-from fenceline.steps import commands, failover
+from fenceline.steps import assertions, commands, failover
 from tests.judge import logs
 from tests.steps.colours import SOON, A, B, fault_was, green, red
 
@@ -179,6 +179,13 @@ def test_the_log_of_a_node_with_unsent_lines_proves_nothing(context, tmp_path, e
     with ticking, pytest.raises(Undecided, match="may be incomplete"):
         commands.log_does_not_contain(context, "error", A)
     context.run.close_node_logs()
+
+
+def test_the_audit_finds_a_crash_of_an_earlier_boot(context, log_line):
+    for session in context.cluster.sessions.values():
+        session.answer = lambda command: (0, "df /dev/root 1000 400 600 40% /\n")
+    log_line("rs-01", "corosync[99]: segfault at 0 ip 00")
+    red(assertions.audited, context, match="rs-01: a process crashed")
 
 
 def test_fail_count(context):

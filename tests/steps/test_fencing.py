@@ -170,3 +170,9 @@ def test_a_device_that_missed_an_attached_node_has_not_fenced_it(context, emit, 
     red(assertions.is_fenced, context, A, "2")
     emit("rs-02", "fenced", target="rs-01")
     green(assertions.is_fenced, context, A, "5")
+
+
+def test_nobody_is_fenced_waits_for_a_scheduled_step_that_is_due(context, emit):
+    context.anchors.after("the standby boots", 20, lambda: emit("rs-01", "power.off", why="fence"), "a late step")
+    emit("rs-02", "agent.start")
+    red(assertions.nobody_fenced, context, match="a node was fenced")

@@ -151,3 +151,14 @@ def test_the_loss_of_a_second_vip_is_an_interruption(tmp_path):
         context = make_context(cluster, tmp_path, "web")
         cluster.log.record("guest", "rs-01", "address", {"ip": "192.168.98.245", "present": False})
         red(interruptions.not_interrupted, context, "web", match="the address 192.168.98.245 ended on rs-01")
+
+
+def test_an_awaited_fencing_hides_no_earlier_interruption(context):
+    context.moments.mark_step_start("when")
+    context.clock.sleep(1)
+    reply(context, ok=False)
+    with answers(context.cluster, "rs-01"):
+        context.clock.sleep(10)
+        context.moments.mark_awaited()
+        context.moments.mark_fault()
+        red(interruptions.not_interrupted, context, "web", match="a client got no answer")

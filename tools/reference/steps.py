@@ -24,7 +24,8 @@ _INTRODUCTION = """\
 This page lists every step that a scenario can use, by topic. Words in capitals are [placeholders](#placeholders).
 [Faults](faults.md) describes what each fault does, and [Extend Fenceline](../how-to/extend.md) shows how to add a step.
 
-- **Deadlines** ("within N seconds") count from the last fault or heal before the step. A step that waits prints
+- **Deadlines** ("within N seconds") count from the start of the last fault or heal before the step, so after
+  `is switched on` they include the boot. A step that waits prints
   how long it took. A `When` step that describes a state, such as `the replica is 10 blocks behind within 30 seconds`,
   does not cause that state. It only waits for it.
 - **Without a deadline**, a `Then` step about the nodes first waits until timed faults are over and the cluster has

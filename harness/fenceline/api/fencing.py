@@ -54,4 +54,5 @@ def expect_not_fenced(context: ScenarioContext, node: str | None, for_s: float |
     """Require that the last When steps get no node fenced, or not ``node``. ``for_s`` limits the wait."""
     if for_s is None:
         context.settle()
-    context.since_when_steps.expect_no_event(_fencing_of(context, node), for_s or 0.0, f"{node or 'a node'} was fenced")
+    assertions = context.assertions_from(context.moments.unawaited_fencings_start_ns)
+    assertions.expect_no_event(_fencing_of(context, node), for_s or 0.0, f"{node or 'a node'} was fenced")

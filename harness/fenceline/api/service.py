@@ -15,10 +15,12 @@ from fenceline.model.event import (
     Event,
     FaultBegin,
     FaultHealed,
+    PoweredOff,
     PoweredOn,
     Request,
     events_of,
     good_reply,
+    is_event,
 )
 from fenceline.scenario.context import ScenarioContext
 from fenceline.scenario.timed_assertions import DeadlineMissed
@@ -229,11 +231,13 @@ def only_answered_by(context: ScenarioContext, service: str, name: str, seconds:
             return event.present and event.ip in vips and event.node != name
         return good_reply(service, since_ns)(event) and not is_from_machine(event)
 
-    context.from_now.expect_no_next_event(
+    since_start = context.from_now
+    since_start.expect_no_next_event(
         lambda since_ns: partial(is_from_another, since_ns=since_ns),
         seconds,
         f"{service} was answered by a {noun} other than {name}",
     )
+    since_start.expect_no_event(is_event(PoweredOff, name), 0.0, f"{name} went off")
     # The absence of other replies proves nothing unless this machine still answers.
     is_good = good_reply(service, context.clock.now_ns())
     context.from_now.expect_next_event(

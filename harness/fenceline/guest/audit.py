@@ -5,6 +5,7 @@ The module provides the shell command and a parser for its output.
 
 from __future__ import annotations
 
+import shlex
 from collections.abc import Sequence
 from dataclasses import dataclass
 
@@ -17,6 +18,8 @@ _CORE_FOLDERS = (
     "/var/lib/systemd/coredump",
 )
 _MIN_FREE_PERCENT = 5
+#: Matches the kernel's report of a crashed process.
+CRASH = "segfault at|traps: |general protection"
 
 
 @dataclass(frozen=True, slots=True)
@@ -49,12 +52,12 @@ class Audit:
         return problems
 
 
-def command(logs: Sequence[str]) -> str:
-    """Return the shell command for the audit. ``logs`` are the log files of the cluster software."""
+def command(logs: Sequence[str], mountpoints: Sequence[str]) -> str:
+    """Return the shell command for the audit. It also covers the given ``logs`` and ``mountpoints``."""
     return (
         f"find {' '.join(_CORE_FOLDERS)} -name 'core*' -type f 2>/dev/null | sed 's/^/core /'; "
-        "dmesg | grep -E 'segfault at|traps: |general protection' | sed 's/^/crash /'; "
-        "df -P / /var/log | sed 's/^/df /'; "
+        f"dmesg | grep -E '{CRASH}' | sed 's/^/crash /'; "
+        f"df -P / /var/log {shlex.join(mountpoints)} 2>/dev/null | sed 's/^/df /'; "
         f"for f in {' '.join(logs)}; do echo log $f $(stat -c %s $f 2>/dev/null || echo 0); done"
     )
 

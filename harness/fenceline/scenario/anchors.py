@@ -28,6 +28,7 @@ from fenceline.model.event import (
 from fenceline.observe.log import EventLog
 
 Predicate = Callable[[Event], bool]
+_ACTION_TIMEOUT_S = 60.0
 
 
 def _event_of_kind(kind: str, **data: Any) -> Callable[[str | None], Predicate]:
@@ -132,7 +133,12 @@ class AnchoredAction:
         if self.problem:
             raise FaultError(f"{self.what}: {self.problem}")
 
-    def disarm(self, within: float = 60.0) -> str | None:
+    def wait_if_running(self) -> bool:
+        """Wait for an action whose event has occurred, and return whether it has ended only now."""
+        is_running = self._thread is not None and not self._done.is_set()
+        return is_running and self._done.wait(self._delay + _ACTION_TIMEOUT_S)
+
+    def disarm(self, within: float = _ACTION_TIMEOUT_S) -> str | None:
         """Stop waiting for the event, and give a started action ``within`` seconds to finish.
 
         Returns:
@@ -191,6 +197,10 @@ class Anchors:
         """
         for anchored in self._actions:
             anchored.wait(within)
+
+    def wait_for_running(self) -> bool:
+        """Wait for an action whose event has occurred, and return whether there was one."""
+        return any(anchored.wait_if_running() for anchored in self._actions)
 
     def end(self) -> None:
         """End the scenario's actions, and record in the log those that never ran or failed."""

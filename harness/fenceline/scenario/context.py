@@ -359,6 +359,8 @@ class ScenarioContext:
         Call this before a check without a deadline, which would otherwise see the cluster as it was before the faults.
         """
         settle(self.run.log, self.cluster.topology, self.cluster.progress)
+        if self.anchors.wait_for_running():
+            self.settle()
 
     def wait_for_interruptions(self, within: float, check: Callable[[], Any] = lambda: None) -> None:
         """Wait until the cluster has noticed the faults, and call ``check`` whenever it may have changed.

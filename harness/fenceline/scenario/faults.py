@@ -53,7 +53,7 @@ class ScenarioFaults:
         Raises:
             FaultError: If there is nothing to heal.
         """
-        cluster = self._context.cluster
+        cluster, start_ns = self._context.cluster, self._context.clock.now_ns()
         chosen = [
             active
             for name, parameters in wanted
@@ -69,7 +69,7 @@ class ScenarioFaults:
             )
         for active in chosen:
             cluster.faults.heal(active)
-        self._context.moments.mark_fault()
+        self._context.moments.mark_healing(start_ns)
 
     def heal_all(self) -> None:
         """Heal every fault.
@@ -77,10 +77,11 @@ class ScenarioFaults:
         Raises:
             ClusterError: If a fault could not be healed.
         """
+        start_ns = self._context.clock.now_ns()
         problems = self._context.cluster.faults.heal_all()
         if problems:
             raise ClusterError("could not be healed: " + "; ".join(problems))
-        self._context.moments.mark_fault()
+        self._context.moments.mark_healing(start_ns)
 
     def wait_for_timed_faults(self) -> None:
         """Wait until the active faults that have a duration have ended, and heal what they leave behind.
@@ -89,14 +90,14 @@ class ScenarioFaults:
             ClusterError: If no active fault has a duration.
             FencelineError: If a fault could not be healed.
         """
-        cluster = self._context.cluster
+        cluster, start_ns = self._context.cluster, self._context.clock.now_ns()
         timed = [active for active in cluster.faults.active if duration_of(active.fault) is not None]
         if not timed:
             raise ClusterError("no active fault ends by itself")
         for active in timed:
             cluster.clock.sleep(duration_of(active.fault) - (cluster.clock.now_ns() - active.begun_ns) / 1e9)
             cluster.faults.heal(active)
-        self._context.moments.mark_fault()
+        self._context.moments.mark_healing(start_ns)
 
     def is_lost(self, node: str | None) -> bool:
         """Return whether ``node`` is lost: the active faults take it out of the cluster, so it must not run services.

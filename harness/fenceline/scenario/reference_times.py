@@ -3,7 +3,8 @@
 from __future__ import annotations
 
 from fenceline.judge.timeline.causes import COMMAND
-from fenceline.model.event import FaultBegin, FaultHealed, HealthCheck
+from fenceline.judge.timeline.intervals import to_ns
+from fenceline.model.event import FaultBegin, FaultHealed, HealthCheck, events_of
 from fenceline.observe.log import EventLog
 
 
@@ -12,7 +13,7 @@ class ReferenceTimes:
 
     def __init__(self, log: EventLog) -> None:
         self._log = log
-        self._kind = ""
+        self._kind, self._awaited_ns = "", 0
         self._step_ns = self._when_steps_start_ns = self._last_fault_ns = self._fault_step_start_ns = 0
 
     def mark_step_start(self, kind: str) -> None:
@@ -23,19 +24,21 @@ class ReferenceTimes:
         self._kind, self._step_ns = kind, now if kind == "when" else 0
 
     def mark_awaited(self) -> None:
-        """Move the start of the When steps to now, because one of them has just waited for an event, such as a fencing.
+        """Note that a When step has just waited for a fencing."""
+        self._awaited_ns = self._log.clock.now_ns()
 
-        If another fault follows, a later Then step such as "nobody is fenced" then ignores the awaited event.
-        """
-        self._when_steps_start_ns = self._log.clock.now_ns()
+    def mark_healing(self, start_ns: int) -> None:
+        """Note the start of the last healing since ``start_ns``. Its confirmation may have taken as long as a boot."""
+        starts_ns = (healed.t_ns - to_ns(healed.seconds) for healed in events_of(FaultHealed, self._log.events()))
+        self.last_fault_ns = max([start_ns, *starts_ns])
 
     def mark_fault(self) -> None:
-        """Note that a fault is injected or was healed now."""
+        """Note that a fault is injected now."""
         self.last_fault_ns = self._log.clock.now_ns()
 
     @property
     def last_fault_ns(self) -> int:
-        """When the last fault was injected or healed. "Within N seconds" counts from here."""
+        """When the last injection or healing began. "Within N seconds" counts from here."""
         return self._last_fault_ns
 
     @last_fault_ns.setter
@@ -66,6 +69,11 @@ class ReferenceTimes:
     def when_steps_start_ns(self) -> int:
         """When the When steps before the current Then step began, or the time of the last fault if that is earlier."""
         return min(self._when_steps_start_ns or self.last_fault_ns, self.last_fault_ns)
+
+    @property
+    def unawaited_fencings_start_ns(self) -> int:
+        """Like ``when_steps_start_ns``, but after a fencing that a When step awaited, if another action followed."""
+        return max(self.when_steps_start_ns, min(self._awaited_ns, self.last_fault_ns))
 
     @property
     def round_start_ns(self) -> int:

@@ -262,7 +262,7 @@ def _active_passive_scenarios(
     recovery_s = _recovery_deadline_s(topology, budget)
     members = len(topology.cluster_nodes)
     after_rejoin = (
-        f'Then "{name}" relocates to the active node {within}'
+        f'Then "{name}" relocates to the active node within {recovery_s} seconds'
         if service.domain.failback
         else (f'Then "{name}" stays on the node that serves now for 5 seconds')
     )
