@@ -50,5 +50,8 @@ def no_split_brain(context: ScenarioContext) -> None:
     context.settle()
     for name in _SPLIT_BRAIN_INVARIANTS:
         assert_invariant(context, name, may_be_vacuous=True)
+    for name, service in context.cluster.topology.services.items():
+        if service.guarantees and not service.guarantees.single_primary:
+            raise Undecided(f"{name} has single_primary: false, so two primaries would go unnoticed; set it to true")
     if all(context.judge.check(name).verdict is Verdict.NOT_APPLICABLE for name in _SPLIT_BRAIN_INVARIANTS):
         raise Undecided("nothing was checked: the cluster has no resource that only one node may hold")

@@ -6,6 +6,7 @@ import pytest
 
 from fenceline.judge.pending import PendingItem, detection_s, may_change_pending, pending_changes, pending_items
 from fenceline.judge.timeline.history import History
+from fenceline.model.impact import Impact
 from fenceline.model.load import load_topology, load_with_overrides, parse_topology
 from tests.judge.logs import SAN, VIP, A, B, Log, farm, green, ns, topology
 
@@ -437,4 +438,15 @@ def test_a_failback_may_follow_the_cleanup_of_a_failure():
         [],
         ["a possible failback of web"],
         [],
+    ]
+
+
+def test_a_rebooted_member_gets_time_to_return_without_a_healing():
+    log = failed_over_and_healed()
+    log.events = [event for event in log.events if event.source != "fault"]
+    log.fault(5, "reboot", A, impact=Impact(left=frozenset({A})), ending={"gone_with": [A]})
+    log.add(19.9, "fault", None, "fault.confirmed", id=1).quorum(40, A, True, A, B).quorum(40, B, True, A, B)
+    assert [what for at in (35, 41) for what, _ in pending_at(log, at)] == [
+        "the return of rs-01",
+        "a possible failback of web",
     ]

@@ -51,7 +51,7 @@ def judged(tmp_path):
         manager = make_cluster(log.topology, folder)
         cluster = manager.__enter__()
         clusters.append(manager)
-        context = make_context(cluster, folder, "web")
+        context = make_context(cluster, folder, next(iter(log.topology.services)))
         cluster.log.switch(None)  # querying the owner recorded a state event
         for event in log.events:
             cluster.log.emit(event)

@@ -13,6 +13,7 @@ from fenceline.core.errors import ClusterError, FaultError, Undecided
 from fenceline.judge import History, judge
 from fenceline.judge.exemptions.scenario import manual_changes
 from fenceline.model.impact import Impact
+from fenceline.model.load import load_topology
 from fenceline.model.verdict import Verdict
 from fenceline.observe.node_logs import NodeLogs
 from fenceline.scenario.feature_checks import _misspelling_hint, step_definitions
@@ -254,6 +255,11 @@ def test_the_downtime(judged):
     context = judged(logs.green())
     green(failover.downtime_at_most, context, "30")
     red(failover.downtime_at_most, context, "0.5")
+
+
+def test_a_split_brain_is_undecided_where_two_primaries_are_allowed(judged):
+    with pytest.raises(Undecided, match="single_primary: false"):
+        failover.no_split_brain(judged(logs.Log(load_topology("redis-sentinel")).ready(1).end(2)))
 
 
 def test_no_split_brain(judged):

@@ -265,3 +265,13 @@ def test_a_director_must_still_answer_when_the_fault_has_shown(tmp_path):
         start_s = context.clock.now()
         with context.clock.every(0.05, lambda: reply(context, "www1" if context.clock.now() < start_s + 2.5 else None)):
             red(directors.machine_answers, context, A, "web", "10", match="by way of lb1: not within")
+
+
+@pytest.mark.parametrize("has_later_action", [False, True])
+def test_a_limit_on_the_downtime_holds_until_the_next_action(cut, has_later_action):
+    with workload(cut, reads_fail=lambda t: 1 < t < 2 or 40 < t < 43):
+        green(assertions.outage_at_most, cut, "web", "2")
+        if has_later_action:
+            cut.moments.mark_fault()
+        cut.clock.sleep(50)
+        assert ("at most 2 s were allowed" in str(cut._repeat_checks())) is not has_later_action

@@ -29,8 +29,9 @@ This page lists every step that a scenario can use, by topic. Words in capitals 
   how long it took. A `When` step that describes a state, such as `the replica is 10 blocks behind within 30 seconds`,
   does not cause that state. It only waits for it.
 - **Without a deadline**, a `Then` step about the nodes first waits until timed faults are over and the cluster has
-  reacted. That can take a monitor interval, so put steps with a short deadline first. After a heal, the reaction
-  includes the node's return and the time in which a service could move back, such as `preempt_delay`.
+  reacted. That can take a monitor interval, so put steps with a short deadline first. After a heal, a reboot or a
+  timed fault, the reaction includes the node's return and the time in which a service could move back, such as
+  `preempt_delay`. It does not include a `failure-timeout`, or a fenced node's return before its fault is healed.
 - **Negative assertions**, such as `nobody is fenced` and `was not interrupted`, cover the time since the start of the
   preceding group of `When` steps, even if faults were healed meanwhile.
 - **[Verdicts](../explanation/judging.md):** a `Then` step that does not hold gives FAIL. A fault without effect gives
@@ -114,7 +115,9 @@ _TOPICS = {
     "`ha-nfs`. It checks that, since the scenario began, the client got no error and no pause above N seconds. "
     "`the service` is the one in the first `Given` step. A step without a deadline allows its `failover_budget`. "
     "`answers within` waits until the faults have had their effects, and requires that any outage has ended by the "
-    "deadline.",
+    "deadline. `fails over` compares with the owner before the preceding `When` steps, or since their last recovery. "
+    "`stays on` allows a restart on that node; `was not interrupted` does not. A limit on the downtime is checked "
+    "again after the last step, unless another action follows it.",
     _CLUSTER: "",
     _STATE: "These steps look at the nodes after the cluster has reacted to the faults so far. Without a deadline they "
     "first wait for a failover, a failback and the end of timed faults. With one, the state must be reached in time, "

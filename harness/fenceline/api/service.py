@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import contextlib
-from collections.abc import Callable, Collection
+from collections.abc import Callable, Collection, Iterable
 from functools import partial
 from typing import cast
 
@@ -22,6 +22,7 @@ from fenceline.model.event import (
     good_reply,
     is_event,
 )
+from fenceline.model.verdict import Incident
 from fenceline.scenario.context import ScenarioContext
 from fenceline.scenario.timed_assertions import DeadlineMissed
 from fenceline.scenario.vip_tracker import responders
@@ -208,10 +209,16 @@ def expect_outage(context: ScenarioContext, service: str, within_s: float) -> No
 
 def outage_at_most(context: ScenarioContext, service: str, limit_s: float) -> None:
     """Assert the failover time of every incident so far, after the faults have had their effects."""
-    worst = context.judge.worst_incident(service, limit_s)
-    if worst and worst.seconds > limit_s:
-        bound = "at least " if worst.end_ns is None else ""
-        raise CheckFailed(f"{service} was down for {bound}{worst.seconds:.2f} s, at most {limit_s:g} s were allowed")
+
+    def check(incidents: Iterable[Incident | None]) -> None:
+        for incident in incidents:
+            if incident and incident.seconds > limit_s:
+                downtime = f"{'at least ' if incident.end_ns is None else ''}{incident.seconds:.2f} s"
+                raise CheckFailed(f"{service} was down for {downtime}, at most {limit_s:g} s were allowed")
+
+    check([context.judge.worst_incident(service, limit_s)])
+    # A late failback adds to the same incident, whose downtime the verdict shows.
+    context.check_again_at_end(lambda: check(context.judge.incidents(service)))
 
 
 def only_answered_by(context: ScenarioContext, service: str, name: str, seconds: float, noun: str) -> None:

@@ -40,6 +40,7 @@ from fenceline.model.event import (
     HostWait,
     Paused,
     PoweredOff,
+    PoweredOn,
     Recovery,
     Request,
     ResourceAction,
@@ -157,7 +158,18 @@ def _injected_faults(history: History) -> list[tuple[int, FaultRecord]]:
 
 
 def _unhealed_impact(history: History) -> Impact:
-    return reduce(or_, (record.impact for _, record in _injected_faults(history) if not record.healed_ns), Impact())
+    impacts = (record.impact for _, record in _injected_faults(history) if not _repaired_ns(history, record))
+    return reduce(or_, impacts, Impact())
+
+
+def _repaired_ns(history: History, record: FaultRecord) -> int | None:
+    """Return when the fault was healed or ended by itself, as a reboot or a timed fault does. None if it lasts."""
+    if record.healed_ns:
+        return record.healed_ns
+    machines, injection = record.begin.gone_with, Span(record.begin.t_ns, (record.confirmed_ns or 0) + 1)
+    if machines and all(history.of(PoweredOn, node, injection) for node in machines):
+        return record.confirmed_ns
+    return record.scheduled_end_ns if record.scheduled_end_ns <= history.log_end_ns else None
 
 
 def _timed_faults(history: History) -> Iterator[PendingItem]:
@@ -295,15 +307,15 @@ def _restarted_directors(history: History) -> Iterator[PendingItem]:
 
 
 def _returning_members(history: History) -> Iterator[PendingItem]:
-    """Yield the members that a healed fault had taken out, and that have no quorum yet."""
+    """Yield the members that a past fault had taken out, and that have no quorum yet."""
     topology, now_ns, impact = history.topology, history.log_end_ns, _unhealed_impact(history)
     return_ns = to_ns(topology.boot_time + _BOOT_S + topology.stack.election_s)
     quorate = {held.node for held in history.quorate() if held.ended is Ended.OPEN}
     for (_, record), node in product(_injected_faults(history), topology.cluster_nodes):
         stays_off = topology.fencing.action == "off" and history.power_at(node, now_ns) == OFF
         may_return = node in _taken_out(topology, record.impact) - _taken_out(topology, impact) and not stays_off
-        if record.healed_ns and may_return and node not in quorate:
-            yield PendingItem(f"the return of {node}", record.healed_ns + return_ns)
+        if may_return and node not in quorate and (repaired_ns := _repaired_ns(history, record)):
+            yield PendingItem(f"the return of {node}", repaired_ns + return_ns)
 
 
 def _taken_out(topology: Topology, impact: Impact) -> frozenset[str]:
@@ -313,11 +325,8 @@ def _taken_out(topology: Topology, impact: Impact) -> frozenset[str]:
 def _failbacks(history: History) -> Iterator[PendingItem]:
     """Yield the services that have left their first node, and that the latest repair may bring back, wanted or not."""
     topology, now_ns = history.topology, history.log_end_ns
-    healed_ns = [
-        record.healed_ns
-        for _, record in _injected_faults(history)
-        if record.healed_ns and record.begin.fault != COMMAND
-    ]
+    records = (record for _, record in _injected_faults(history) if record.begin.fault != COMMAND)
+    healed_ns = [ns for record in records if (ns := _repaired_ns(history, record))]
     # The recovery ends with a cleanup, which has the effect of an expired failure-timeout, however long that is.
     healed_ns += [recovery.t_ns for recovery in history.of(Recovery) if not recovery.skipped]
     for name, service in topology.services.items() if healed_ns else ():

@@ -10,7 +10,7 @@ from typing import Any, cast
 
 from fenceline.cluster.cluster import Cluster
 from fenceline.core.clock import Clock
-from fenceline.core.errors import ClusterError, ClusterSilent, FaultError, FencelineError, Timeout
+from fenceline.core.errors import CheckFailed, ClusterError, ClusterSilent, FaultError, FencelineError, Timeout
 from fenceline.judge.invariants.cluster_answers import status_timeout_s
 from fenceline.judge.pending import pending_changes, pending_interruptions
 from fenceline.machines.protocol import ForksMachines
@@ -72,6 +72,8 @@ class ScenarioContext:
         self.faults = ScenarioFaults(self)
         self.anchors = Anchors(run.log, self.node)
         self.judge = InterimJudge(self)
+        #: The checks to repeat before the final healing, by the time of the action that preceded them.
+        self._final_checks: dict[int, list[Callable[[], None]]] = {}
         self.sweep_range: SweepRange | None = None  # the range of a sweep step, if the scenario has one
 
     # -- set-up --------------------------------------------------------------------------------------------
@@ -221,6 +223,7 @@ class ScenarioContext:
                 query_state=cluster.state if cluster.topology.nodes_with("remote") else None,
             )
             self.run.note(settled_s=round(seconds, 3))
+        error = error or self._repeat_checks()
         self.run.collect_final_evidence(cluster)
         skip_reason = (
             "the scenario ended early"
@@ -238,6 +241,19 @@ class ScenarioContext:
             settle(self.run.log, cluster.topology, cluster.progress, "healing")
             # acknowledged writes must also survive the healing
             self.run.read_back(cluster)
+
+    def check_again_at_end(self, check: Callable[[], None]) -> None:
+        """Call ``check``, which may raise ``CheckFailed``, before the final healing, unless another action follows."""
+        self._final_checks.setdefault(self.moments.last_fault_ns, []).append(check)
+
+    def _repeat_checks(self) -> CheckFailed | None:
+        try:
+            for check in self._final_checks.get(self.moments.last_fault_ns, ()):
+                check()
+        except CheckFailed as failure:
+            self.record_error(failure)
+            return failure
+        return None
 
     def state(self, node: str | None = None) -> ClusterState:
         """Return the state that the cluster or ``node`` reports. Retry for as long as a cluster may be silent.
