@@ -1,7 +1,7 @@
 """Run the checks of a release that have no result yet, and write the tables in the documentation.
 
 Each result is appended to release/results.jsonl with its commit. Commit that file: the check continues from it, also on
-another machine. After a fix, repeat what it affects with --again. Earlier results stay in the file.
+another machine. After a fix, repeat what it affects with --since. Earlier results stay in the file.
 Explain everything that did not pass in release/explanations.yaml.
 
 exit status: 0 all checks have run, and passed or are explained; 1 otherwise; 2 the code has uncommitted changes.
@@ -249,17 +249,27 @@ def _git(*arguments: str) -> str:
     return subprocess.run(["git", *arguments], cwd=ROOT, capture_output=True, text=True, check=True).stdout.strip()
 
 
+def _results_since(commit: str | None) -> list[Result]:
+    if commit is None:
+        return load_results()
+    recent = _git("rev-list", f"{commit}^..HEAD").split()
+    return [result for result in load_results() if any(each.startswith(result.commit) for each in recent)]
+
+
 def main() -> int:
     """Run the selected checks."""
     parser = argparse.ArgumentParser(
         "script/release-check", description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter
     )
     parser.add_argument("text", nargs="*", help=f"only the checks whose part or name contains one: {', '.join(PARTS)}")
-    parser.add_argument("--again", action="store_true", help="also run the selected checks that have a result")
+    parser.add_argument("--since", metavar="COMMIT", help="also run the checks whose results are older than COMMIT")
     parser.add_argument("--status", action="store_true", help="run nothing, and only write the tables")
     parser.add_argument("-j", "--jobs", type=int, default=2, help="simulations at a time (default: 2)")
     options = parser.parse_args()
-    checks, done = list(all_checks()), {} if options.again else _latest(load_results())
+    try:
+        checks, done = list(all_checks()), _latest(_results_since(options.since))
+    except subprocess.CalledProcessError:
+        parser.error(f"--since: {options.since} is not a commit of this clone; see git log")
     selected = [
         check
         for check in checks

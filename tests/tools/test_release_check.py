@@ -59,3 +59,12 @@ def test_only_checks_without_a_result_run_and_an_interrupted_one_has_none(monkey
         ("abc", {"good": "PASS"}),
         ("abc", {"stopped": "exit status 1"}),
     ]
+
+
+def test_a_repetition_continues_where_it_stopped(monkeypatch):
+    monkeypatch.setattr(release_check, "all_checks", lambda: [Check("hosts", name, "true") for name in "ab"])
+    for commit, options in (("old", []), ("new", ["a", "--since=new"]), ("new", ["--since=new"])):
+        monkeypatch.setattr(release_check, "_git", lambda *words, head=commit: "" if "status" in words else head)
+        monkeypatch.setattr(sys, "argv", ["release-check", *options])
+        release_check.main()
+    assert [result.name for result in release_check.load_results() if result.commit == "new"] == ["a", "b"]
