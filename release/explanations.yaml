@@ -170,3 +170,8 @@ web-upgrade 10: >-
 web-upgrade 11: >-
   true finding: the owner was rebooted while its controller kept crashing, so Pacemaker exited without stopping the service.
   The other node had never seen it as a member, and took over without fencing.
+attach through a jump host: >-
+  scenario error: the run was rightly refused for a wrong BMC password, but Pacemaker had noticed that first, and the check
+  knew only Fenceline's own message. A failed action that was left then stopped the last part, which now comes first.
+provisioning by script, sweep and --keep-on-failure: >-
+  scenario error: all runs gave the right result, but one test looked for the verdict in the wrong output stream.

@@ -59,8 +59,8 @@ def test_keepalived_from_a_script_is_moved_and_fails_over():
 def test_patroni_from_a_script_fails_over():
     write_topology("patroni.sh", 3, ["patroni", "python3-etcd", "etcd-server", "postgresql"])
     write_test("own", "fenceline.inject('power-off', node='the primary')", "fenceline.expect_failover()")
-    output = run(*PYTEST, "--driver=virtual")
-    assert "1 passed" in output and "adds a trust rule" in output
+    assert "1 passed" in run(*PYTEST, "--driver=virtual")
+    assert "adds a trust rule" in run(FENCELINE, "judge", "latest")
 
 
 def test_a_scenario_is_swept():

@@ -39,7 +39,7 @@ _FAILURES = {
     "a wrong BMC password": (
         f"{_DEVICE} -g password >/root/password; {_DEVICE} -p password -v not-the-password",
         f"{_DEVICE} -p password -v $(cat /root/password); crm_resource --cleanup; crm_resource --wait",
-        f"the fence device of {_NODE}",
+        f"(fence-{_NODE}",  # in Fenceline's query of the device, or in Pacemaker's failed start if that came first
     ),
 }
 
@@ -82,15 +82,15 @@ def main() -> int:
         jump_address = site.on_node(_JUMP_HOST, "echo $SSH_CONNECTION").split()[2]
         with _changed_host_key(site):
             results = [is_refused(site, "a changed host key", "has another host key")]
-        for failure, (cause, remedy, words) in _FAILURES.items():
-            site.on_node(_NODE, cause.replace("JUMP", jump_address))
-            results.append(is_refused(site, failure, words))
-            site.on_node(_NODE, remedy)
         plan = run(*site.on_controller(FENCELINE, "acceptance", "--live", "--dry-run"), cwd=site.project)
         print(plan)
         results.append("drop packets with" in plan and "power: fence_ipmilan" in plan)
         command = site.live_command("hang", GOOD["iscsi-hang"].steps)
         results.append(subprocess.run(command, cwd=site.project, timeout=600, check=False).returncode == 0)
+        for failure, (cause, remedy, words) in _FAILURES.items():
+            site.on_node(_NODE, cause.replace("JUMP", jump_address))
+            results.append(is_refused(site, failure, words))
+            site.on_node(_NODE, remedy)
     return int(not all(results))
 
 
