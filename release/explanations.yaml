@@ -173,5 +173,6 @@ web-upgrade 11: >-
 attach through a jump host: >-
   scenario error: the run was rightly refused for a wrong BMC password, but Pacemaker had noticed that first, and the check
   knew only Fenceline's own message. A failed action that was left then stopped the last part, which now comes first.
+  In the second run, the check looked for the plan in the wrong output stream.
 provisioning by script, sweep and --keep-on-failure: >-
   scenario error: all runs gave the right result, but one test looked for the verdict in the wrong output stream.

@@ -17,7 +17,7 @@ from pathlib import Path
 from tempfile import TemporaryDirectory
 
 from benchmarks.attach.cases import GOOD, ISCSI
-from benchmarks.attach.site import FENCELINE, Site, run, running_site
+from benchmarks.attach.site import FENCELINE, Site, running_site
 from fenceline.attach import audit
 from fenceline.attach.agent import FOLDER
 
@@ -82,7 +82,8 @@ def main() -> int:
         jump_address = site.on_node(_JUMP_HOST, "echo $SSH_CONNECTION").split()[2]
         with _changed_host_key(site):
             results = [is_refused(site, "a changed host key", "has another host key")]
-        plan = run(*site.on_controller(FENCELINE, "acceptance", "--live", "--dry-run"), cwd=site.project)
+        command = site.on_controller(FENCELINE, "acceptance", "--live", "--dry-run")
+        plan = subprocess.check_output(command, cwd=site.project, stderr=subprocess.STDOUT, text=True, timeout=600)
         print(plan)
         results.append("drop packets with" in plan and "power: fence_ipmilan" in plan)
         command = site.live_command("hang", GOOD["iscsi-hang"].steps)
