@@ -94,7 +94,7 @@ def lost_sight(context: ScenarioContext, other: str, node: str, seconds: str) ->
 @when(phrase(r"somebody is fenced within <seconds>"))
 def somebody_is_fenced(context: ScenarioContext, seconds: str) -> None:
     context.await_event(is_fencing, float(seconds), "somebody to be fenced")
-    context.moments.mark_awaited()  # so that "nobody is fenced" after the next fault ignores this fencing
+    context.moments.mark_awaited_fencing()  # so that "nobody is fenced" after the next fault ignores this fencing
 
 
 @when(phrase(r'chaos of the profile "(?P<profile>[^"]+)" runs for <seconds>, seed (?P<seed>\d+)'))

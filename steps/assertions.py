@@ -261,7 +261,7 @@ def audited(context: ScenarioContext) -> None:
     # A crash often gets its node fenced, and dmesg starts anew with each boot.
     node_logs = context.run.log.node_logs
     for line in events_of(LoggedLine, node_logs.lines.events()) if node_logs else ():
-        if re.search(audit.CRASH, line.line):
+        if re.search(audit.CRASH_PATTERN, line.line):
             raise CheckFailed(f"{line.node}: a process crashed: {line.line}")
 
 

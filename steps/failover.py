@@ -52,6 +52,7 @@ def no_split_brain(context: ScenarioContext) -> None:
         assert_invariant(context, name, may_be_vacuous=True)
     for name, service in context.cluster.topology.services.items():
         if service.guarantees and not service.guarantees.single_primary:
-            raise Undecided(f"{name} has single_primary: false, so two primaries would go unnoticed; set it to true")
+            remedy = "set it to true, or remove the step"
+            raise Undecided(f"{name} has single_primary: false, so two primaries would go unnoticed; {remedy}")
     if all(context.judge.check(name).verdict is Verdict.NOT_APPLICABLE for name in _SPLIT_BRAIN_INVARIANTS):
         raise Undecided("nothing was checked: the cluster has no resource that only one node may hold")

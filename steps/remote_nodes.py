@@ -18,13 +18,14 @@ def holder_into_standby(context: ScenarioContext, node: str) -> None:
 
 @then(phrase(r"the connection to <node> is held by another member within <seconds>"))
 def held_by_another(context: ScenarioContext, node: str, seconds: str) -> None:
-    """Assert that another member than before the fault holds the connection, and that this member is not lost."""
+    """Assert that the connection has moved since the fault, to a member that is neither lost nor in standby."""
     name = context.node(node)
     before = _holder_before_fault(context, name)
+    in_standby = {node for active in context.cluster.faults.active_by_name("standby") for node in active.fault.targets}
 
     def problem() -> str:
         holder = context.state().holder(name)
-        has_moved = holder not in (None, before) and not context.faults.is_lost(holder)
+        has_moved = holder not in (None, before, *in_standby) and not context.faults.is_lost(holder)
         return "" if has_moved else f"{holder or 'no member'} holds it"
 
     expect_state(context, float(seconds), f"a member other than {before} to hold the connection to {name}", problem)

@@ -11,8 +11,10 @@ from fenceline.attach.discovery import Listener, Member
 from fenceline.attach.settings import FILE, AttachError, Interface
 from fenceline.cli import main
 from fenceline.config.adopt import acceptance, live_acceptance
+from fenceline.config.adopt.acceptance_feature import _recovery_deadline_s
 from fenceline.guest.ssh import Result
-from tests.attach.sample import raw_settings
+from fenceline.model.load import load_topology
+from tests.attach.sample import raw_settings, settings
 from tests.config.adopt.acceptance_helpers import project, run_folder  # noqa: F401  (a fixture)
 from tests.judge.logs import B, green
 
@@ -72,3 +74,8 @@ def test_a_failed_rehearsal_is_not_repeated_live(project, monkeypatch, include_f
     assert ("failed in rehearsal and were not run: 1" in report.summary) is not include_failed
     assert not report.accepted and "the real cluster" in report.summary
     assert "../acceptance-1/runs/Dangerous/report.html" in report.page.read_text()
+
+
+@pytest.mark.xfail(strict=True, raises=AssertionError, reason="the deadlines are those of the virtual copy")
+def test_the_generated_deadlines_cover_the_boot_of_a_real_server():
+    assert _recovery_deadline_s(load_topology("web-iscsi"), 30) > settings().boot_timeout

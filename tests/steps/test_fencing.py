@@ -41,7 +41,7 @@ def test_somebody_is_fenced(context):
 def test_fencing_awaited_by_a_when_step_is_allowed(context, emit):
     context.moments.mark_step_start("when")
     emit("rs-01", "power.off", why="fence")
-    context.moments.mark_awaited()
+    context.moments.mark_awaited_fencing()
     context.moments.mark_fault()
     context.moments.mark_step_start("then")
     green(assertions.nobody_fenced, context)

@@ -159,6 +159,6 @@ def test_an_awaited_fencing_hides_no_earlier_interruption(context):
     reply(context, ok=False)
     with answers(context.cluster, "rs-01"):
         context.clock.sleep(10)
-        context.moments.mark_awaited()
+        context.moments.mark_awaited_fencing()
         context.moments.mark_fault()
         red(interruptions.not_interrupted, context, "web", match="a client got no answer")

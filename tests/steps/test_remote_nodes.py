@@ -72,3 +72,12 @@ def test_a_cluster_without_a_dc(context):
     context.cluster.stack.changes = {"coordinator": None}
     with pytest.raises(FaultError, match="the members have no DC now"):
         context.node("the DC")
+
+
+def test_a_member_in_standby_does_not_count_as_the_new_holder(context):
+    context.faults.inject("standby", node="node2")
+    context.state()
+    context.moments.mark_fault()
+    context.clock.sleep(0.01)
+    hold(context, "node2")
+    red(remote_nodes.held_by_another, context, "node remote1", "0.2", match="node2 holds it")

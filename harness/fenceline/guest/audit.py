@@ -19,7 +19,7 @@ _CORE_FOLDERS = (
 )
 _MIN_FREE_PERCENT = 5
 #: Matches the kernel's report of a crashed process.
-CRASH = "segfault at|traps: |general protection"
+CRASH_PATTERN = "segfault at|traps: |general protection"
 
 
 @dataclass(frozen=True, slots=True)
@@ -56,7 +56,7 @@ def command(logs: Sequence[str], mountpoints: Sequence[str]) -> str:
     """Return the shell command for the audit. It also covers the given ``logs`` and ``mountpoints``."""
     return (
         f"find {' '.join(_CORE_FOLDERS)} -name 'core*' -type f 2>/dev/null | sed 's/^/core /'; "
-        f"dmesg | grep -E '{CRASH}' | sed 's/^/crash /'; "
+        f"dmesg | grep -E '{CRASH_PATTERN}' | sed 's/^/crash /'; "
         f"df -P / /var/log {shlex.join(mountpoints)} 2>/dev/null | sed 's/^/df /'; "
         f"for f in {' '.join(logs)}; do echo log $f $(stat -c %s $f 2>/dev/null || echo 0); done"
     )

@@ -157,7 +157,7 @@ def _injected_faults(history: History) -> list[tuple[int, FaultRecord]]:
     return [(record.injected_ns, record) for record in records if record.injected_ns is not None]
 
 
-def _unhealed_impact(history: History) -> Impact:
+def _remaining_impact(history: History) -> Impact:
     impacts = (record.impact for _, record in _injected_faults(history) if not _repaired_ns(history, record))
     return reduce(or_, impacts, Impact())
 
@@ -269,7 +269,7 @@ def _fence_loop(history: History) -> Iterator[PendingItem]:
     topology = history.topology
     if not topology.stack.on_corosync or topology.stack.quorum.wait_for_all or topology.fencing.action != "reboot":
         return
-    impact = _unhealed_impact(history)
+    impact = _remaining_impact(history)
     fenced = [event for event in fencing_events(history) if event.node in partition_victims(topology, impact)]
     if len(fenced) == 1 and has_quorum(topology, impact, frozenset({fenced[0].node})):
         start = first(history.of(AgentStart, fenced[0].node, Span(fenced[0].t_ns + 1)))
@@ -288,7 +288,7 @@ def _unfenced_takeovers(history: History) -> Iterator[PendingItem]:
     topology = history.topology
     unhealed = [(ns, record) for ns, record in _injected_faults(history) if not record.healed_ns]
     since = Span(max((ns for ns, record in unhealed if record.impact.dead_links), default=FOREVER))
-    victims = partition_victims(topology, _unhealed_impact(history))
+    victims = partition_victims(topology, _remaining_impact(history))
     if not victims or fencing_events(history, during=since) or not history.of(ResourceAction, during=since):
         return
     for name, service in topology.services.items():
@@ -308,7 +308,7 @@ def _restarted_directors(history: History) -> Iterator[PendingItem]:
 
 def _returning_members(history: History) -> Iterator[PendingItem]:
     """Yield the members that a past fault had taken out, and that have no quorum yet."""
-    topology, now_ns, impact = history.topology, history.log_end_ns, _unhealed_impact(history)
+    topology, now_ns, impact = history.topology, history.log_end_ns, _remaining_impact(history)
     return_ns = to_ns(topology.boot_time + _BOOT_S + topology.stack.election_s)
     quorate = {held.node for held in history.quorate() if held.ended is Ended.OPEN}
     for (_, record), node in product(_injected_faults(history), topology.cluster_nodes):

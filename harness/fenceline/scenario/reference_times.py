@@ -23,7 +23,7 @@ class ReferenceTimes:
             self._when_steps_start_ns = now
         self._kind, self._step_ns = kind, now if kind == "when" else 0
 
-    def mark_awaited(self) -> None:
+    def mark_awaited_fencing(self) -> None:
         """Note that a When step has just waited for a fencing."""
         self._awaited_ns = self._log.clock.now_ns()
 

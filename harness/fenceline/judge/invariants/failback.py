@@ -75,8 +75,8 @@ def missing_failbacks(history: History) -> Iterator[MissingFailback]:
     topology, stack = history.topology, history.topology.stack
     for name in _failback_services(topology):
         # Only the next monitor updates the promotion score of a replica.
-        is_promoted = stack.manages_resources and spans_nodes(topology, name)
-        within_s = _WITHIN_S + (stack.placement_s(topology, name) if is_promoted else stack.failback_s or 0)
+        follows_replica = stack.manages_resources and spans_nodes(topology, name)
+        within_s = _WITHIN_S + (stack.placement_s(topology, name) if follows_replica else stack.failback_s or 0)
         for healthy in _healthy_spans(history):
             limit = TimeLimit(healthy.start_ns, within_s)
             waiting = history.logged(Span(healthy.start_ns, limit.due_ns))
