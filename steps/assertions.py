@@ -25,6 +25,7 @@ from fenceline.model.event import (
     Event,
     Listen,
     LoggedLine,
+    PoweredOff,
     PoweredOn,
     View,
     events_of,
@@ -258,6 +259,8 @@ def audited(context: ScenarioContext) -> None:
     problems = [problem for node_audit in audits for problem in node_audit.problems()]
     if problems:
         raise CheckFailed("; ".join(problems))
+    if crash := next(filter(is_event(PoweredOff, why="crash"), context.run.log.events()), None):
+        raise CheckFailed(f"{crash.node}: the kernel crashed")
     # A crash often gets its node fenced, and dmesg starts anew with each boot.
     node_logs = context.run.log.node_logs
     for line in events_of(LoggedLine, node_logs.lines.events()) if node_logs else ():

@@ -65,7 +65,7 @@ def _expect_of_command(context: ScenarioContext, seconds: str | None, what: str,
     """Unlike ``expect_state``, accept a passing state before a deadline: a command may wait for "UNCLEAN", say."""
     if seconds is None:
         context.settle()
-    expect_no_problem(context, optional_seconds(seconds), what, problem)
+    expect_no_problem(context.since_fault, optional_seconds(seconds), what, problem)
 
 
 def _matching_line(context: ScenarioContext, node: str | None, pattern: str) -> LoggedLine | None:
@@ -125,7 +125,7 @@ def log_contains(context: ScenarioContext, pattern: str, node: str | None = None
         _wait_for_lines(context, name)
     try:
         expect_no_problem(
-            context,
+            context.since_fault,
             optional_seconds(seconds),
             what,
             lambda: "" if _matching_line(context, name, pattern) else "there is none",

@@ -5,10 +5,11 @@ from __future__ import annotations
 from fenceline.api.service import (
     answers,
     expect_lasting_reply,
-    expect_served_by,
+    expect_return,
     failed_reply,
     last_failure_ns,
     only_answered_by,
+    served_by,
 )
 from fenceline.api.step_patterns import phrase, then
 from fenceline.model.event import Reply
@@ -55,8 +56,8 @@ def only_answers(context: ScenarioContext, node: str, service: str, seconds: str
 def machine_answers(context: ScenarioContext, node: str, service: str, seconds: str) -> None:
     name = context.node(node)
     if _answers_through_others(context, service, name):
-        expect_served_by(
-            context, service, name, float(seconds), last_failure_ns(context, service, float(seconds), Reply)
-        )
+        since_fault, failure_ns = context.since_fault, last_failure_ns(context, service, float(seconds), Reply)
+        is_served = served_by(context, service, failure_ns, name)
+        expect_return(context, service, is_served, float(seconds), f"{service} answered by way of {name}", since_fault)
         return
     expect_lasting_reply(context, service, float(seconds), f"{service} answered by {name}", Reply, name)

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from types import SimpleNamespace
 
 import pytest
@@ -11,12 +12,23 @@ from fenceline.attach.discovery import Listener, Member
 from fenceline.attach.settings import FILE, AttachError, Interface
 from fenceline.cli import main
 from fenceline.config.adopt import acceptance, live_acceptance
-from fenceline.config.adopt.acceptance_feature import _recovery_deadline_s
+from fenceline.config.adopt.project_builder import allow_for_boot, make_project
+from fenceline.config.formats.source import Source
+from fenceline.config.source.input_files import classify_sources
 from fenceline.guest.ssh import Result
-from fenceline.model.load import load_topology
 from tests.attach.sample import raw_settings, settings
 from tests.config.adopt.acceptance_helpers import project, run_folder  # noqa: F401  (a fixture)
 from tests.judge.logs import B, green
+
+KEEPALIVED_CONF = """\
+vrrp_instance web {
+    interface eth0
+    virtual_router_id 7
+    virtual_ipaddress {
+        10.0.0.9/24
+    }
+}
+"""
 
 
 def member(output: str) -> Member:
@@ -76,6 +88,8 @@ def test_a_failed_rehearsal_is_not_repeated_live(project, monkeypatch, include_f
     assert "../acceptance-1/runs/Dangerous/report.html" in report.page.read_text()
 
 
-@pytest.mark.xfail(strict=True, raises=AssertionError, reason="the deadlines are those of the virtual copy")
 def test_the_generated_deadlines_cover_the_boot_of_a_real_server():
-    assert _recovery_deadline_s(load_topology("web-iscsi"), 30) > settings().boot_timeout
+    adopted = make_project(classify_sources([Source("keepalived.conf", KEEPALIVED_CONF)]))
+    allow_for_boot(adopted, settings().boot_timeout)
+    deadlines = re.findall(r"switched on\n.* within (\d+) seconds", adopted.files[acceptance.FEATURE][0])
+    assert min(map(int, deadlines)) > settings().boot_timeout

@@ -477,15 +477,13 @@ def test_a_relocation_before_the_fault_does_not_count(context, reply):
     assertions.relocates(context, "web", B, "60")
 
 
-@pytest.mark.xfail(strict=True, raises=pytest.fail.Exception, reason="the audit looks only for crashed processes")
 def test_the_audit_reports_a_kernel_panic(context, emit):
     for session in context.cluster.sessions.values():
         session.answer = lambda command: (0, "df /dev/root 1000 400 600 40% /")
     emit("rs-02", "power.off", why="crash")
-    red(assertions.audited, context)
+    red(assertions.audited, context, match="rs-02: the kernel crashed")
 
 
-@pytest.mark.xfail(strict=True, raises=pytest.fail.Exception, reason="only steps without a deadline wait for it")
 def test_a_state_with_a_deadline_must_outlast_a_scheduled_step_that_is_due(context, emit):
     context.cluster.holdings = {"rs-02": (held := [])}
     context.anchors.after("the standby boots", 5, lambda: held.append("mount /srv/www"), "a late step")
@@ -494,3 +492,17 @@ def test_a_state_with_a_deadline_must_outlast_a_scheduled_step_that_is_due(conte
         red(assertions.runs_nowhere, context, "web", "30")
     finally:
         context.anchors.end()
+
+
+def test_a_scheduled_step_moves_no_deadline(context, emit):
+    context.cluster.holdings = {"rs-02": (held := [])}
+
+    def mount_for_a_while() -> None:
+        context.moments.mark_fault()
+        held.append("mount /srv/www")
+        context.clock.soon(20, held.clear)
+
+    context.anchors.after("the standby boots", 20, mount_for_a_while, "a late step")
+    emit("rs-02", "agent.start")
+    green(assertions.runs_nowhere, context, "web", "10")
+    red(assertions.runs_nowhere, context, "web", "30")

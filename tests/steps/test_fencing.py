@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from fenceline import Scenario
-from fenceline.steps import assertions
+from fenceline.steps import actions, assertions
 from tests.steps.colours import SOON, A, B, fault_was, green, red
 
 
@@ -176,3 +176,12 @@ def test_nobody_is_fenced_waits_for_a_scheduled_step_that_is_due(context, emit):
     context.anchors.after("the standby boots", 20, lambda: emit("rs-01", "power.off", why="fence"), "a late step")
     emit("rs-02", "agent.start")
     red(assertions.nobody_fenced, context, match="a node was fenced")
+
+
+def test_a_scheduled_healing_hides_no_earlier_fencing(context, emit):
+    context.moments.mark_step_start("when")
+    context.anchors.after("the active node has been fenced", 5, lambda: actions.all_healed(context), "a late step")
+    context.moments.mark_step_start("then")
+    emit("rs-01", "power.off", why="fence")
+    context.anchors.wait(10)
+    red(assertions.nobody_fenced, context)

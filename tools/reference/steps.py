@@ -25,9 +25,9 @@ This page lists every step that a scenario can use, by topic. Words in capitals 
 [Faults](faults.md) describes what each fault does, and [Extend Fenceline](../how-to/extend.md) shows how to add a step.
 
 - **Deadlines** ("within N seconds") count from the start of the last fault or heal before the step, so after
-  `is switched on` they include the boot. A step that waits prints
-  how long it took. A `When` step that describes a state, such as `the replica is 10 blocks behind within 30 seconds`,
-  does not cause that state. It only waits for it.
+  `is switched on` they include the boot. A scheduled step that runs meanwhile moves no deadline.
+  A step that waits prints how long it took. A `When` step that describes a state, such as
+  `the replica is 10 blocks behind within 30 seconds`, does not cause that state. It only waits for it.
 - **Without a deadline**, a `Then` step about the nodes first waits until timed faults are over and the cluster has
   reacted. That can take a monitor interval, so put steps with a short deadline first. After a heal, a reboot or a
   timed fault, the reaction includes the node's return and the time in which a service could move back, such as

@@ -10,7 +10,7 @@ from fenceline.guest.ssh import Result
 from fenceline.model.event import CommandRun
 from fenceline.scenario.context import ScenarioContext
 from fenceline.scenario.manual_actions import manual_action
-from fenceline.scenario.timed_assertions import DeadlineMissed
+from fenceline.scenario.timed_assertions import DeadlineMissed, TimedAssertions
 
 _COMMAND_TIMEOUT_S = 120.0
 
@@ -31,8 +31,8 @@ def outcome_text(result: Result) -> str:
     return f"it exited with status {result.status} and printed {f'`{output}`' if output else 'nothing'}"
 
 
-def expect_no_problem(context: ScenarioContext, within_s: float | None, what: str, problem: Callable[[], str]) -> None:
-    """Assert that ``problem`` returns "" now, or ``within_s`` of the last fault.
+def expect_no_problem(since: TimedAssertions, within_s: float | None, what: str, problem: Callable[[], str]) -> None:
+    """Assert that ``problem`` returns "" now, or ``within_s`` of the start of ``since``.
 
     Raises:
         Undecided: If there is no deadline and the node could not be asked.
@@ -50,7 +50,7 @@ def expect_no_problem(context: ScenarioContext, within_s: float | None, what: st
 
     try:
         if within_s is not None:
-            context.since_fault.expect_condition(holds, within_s, what)
+            since.expect_condition(holds, within_s, what)
         elif not holds():
             raise DeadlineMissed(f"expected {what}")
     except DeadlineMissed as error:

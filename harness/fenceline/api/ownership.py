@@ -39,13 +39,14 @@ def expect_state(context: ScenarioContext, within_s: float | None, what: str, pr
     """
     if within_s is None:
         context.settle()
-    expect_no_problem(context, within_s, what, problem)
+    since_fault = context.since_fault  # a scheduled step must not move the deadline
+    expect_no_problem(since_fault, within_s, what, problem)
 
     def check_again() -> None:
         with contextlib.suppress(FencelineError):  # a cluster may not report its state during a failover
             if not problem():
                 return
-        expect_no_problem(context, within_s, what, problem)
+        expect_no_problem(since_fault, within_s, what, problem)
 
     if within_s is not None:
         context.wait_for_changes(within_s, check_again)
@@ -53,9 +54,10 @@ def expect_state(context: ScenarioContext, within_s: float | None, what: str, pr
 
 def expect_recovery(context: ScenarioContext, within_s: float) -> None:
     """Assert that the cluster is healthy ``within_s`` of the last action, and still is when that has had its effect."""
-    context.since_fault.expect_healthy(within_s)
+    since_fault = context.since_fault
+    since_fault.expect_healthy(within_s)
     context.wait_for_interruptions(
-        within_s, lambda: context.cluster.problems() and context.since_fault.expect_healthy(within_s)
+        within_s, lambda: context.cluster.problems() and since_fault.expect_healthy(within_s)
     )
 
 

@@ -24,7 +24,7 @@ from fenceline.model.event import (
 )
 from fenceline.model.verdict import Incident
 from fenceline.scenario.context import ScenarioContext
-from fenceline.scenario.timed_assertions import DeadlineMissed
+from fenceline.scenario.timed_assertions import DeadlineMissed, TimedAssertions
 from fenceline.scenario.vip_tracker import responders
 
 
@@ -65,10 +65,11 @@ def _quick_reboot_hint(context: ScenarioContext, service: str) -> str:
 def relocates(context: ScenarioContext, service: str, node: str, within_s: float) -> None:
     """Assert that ``node`` takes the service over. If it was serving before the fault, the service must leave first."""
     name, since_ns = context.node(node), context.moments.fault_injected_ns
+    since_fault = context.since_fault
     if _was_serving(context, service, name):
         start_ns = context.moments.round_start_ns
         is_good, responder = good_reply(service, start_ns), _responders(context, service)
-        left = context.since_fault.expect_event(
+        left = since_fault.expect_event(
             lambda event: is_good(event) and responder(event) not in (None, name),
             within_s,
             f"{service} leaving {name}, where it ran already before the fault",
@@ -77,7 +78,12 @@ def relocates(context: ScenarioContext, service: str, node: str, within_s: float
         since_ns = max(since_ns, cast(Request, left).sent_ns)
     else:
         expect_earlier_takeover_in_time(context, service, lambda owner: owner == name, within_s)
-    expect_served_by(context, service, name, within_s, since_ns)
+    how = "by way of" if context.cluster.topology.services[service].real_servers else "by"
+    try:
+        is_served = served_by(context, service, since_ns, name)
+        expect_return(context, service, is_served, within_s, f"{service} answered {how} {name}", since_fault)
+    except DeadlineMissed as error:
+        raise DeadlineMissed(f"{error}{_quick_reboot_hint(context, service)}") from None
 
 
 def expect_earlier_takeover_in_time(
@@ -115,22 +121,18 @@ def _was_serving(context: ScenarioContext, service: str, node: str) -> bool:
     )
 
 
-def expect_served_by(context: ScenarioContext, service: str, node: str, within: float, since_ns: int) -> None:
-    """Assert that ``node`` steadily serves requests sent after ``since_ns``, ``within`` seconds after the fault."""
-    how = "by way of" if context.cluster.topology.services[service].real_servers else "by"
-    try:
-        is_served = served_by(context, service, since_ns, node)
-        expect_return(context, service, is_served, within, f"{service} answered {how} {node}")
-    except DeadlineMissed as error:
-        raise DeadlineMissed(f"{error}{_quick_reboot_hint(context, service)}") from None
-
-
 def expect_return(
-    context: ScenarioContext, service: str, is_served: Callable[[Event], bool], within: float, what: str
+    context: ScenarioContext,
+    service: str,
+    is_served: Callable[[Event], bool],
+    within: float,
+    what: str,
+    since_fault: TimedAssertions | None = None,
 ) -> Event:
     """Return the first reply that matches ``is_served``. Its outage must be over ``within`` seconds after the fault."""
-    reply = context.since_fault.expect_event(is_served, within, what)
-    context.since_fault.expect_in_time(
+    since_fault = since_fault or context.since_fault
+    reply = since_fault.expect_event(is_served, within, what)
+    since_fault.expect_in_time(
         lambda due_ns: context.judge.steady_since_ns(service, reply.t_ns, due_ns),
         within,
         f"{what}, with steady reads and writes",
@@ -172,9 +174,10 @@ def expect_lasting_reply(
     context: ScenarioContext, service: str, within_s: float, what: str, cls: type[Request], node: str | None = None
 ) -> None:
     """Assert a good reply of the class ``cls``, from ``node`` if given, after any outage that the faults cause."""
-    context.since_fault.expect_event(good_reply(service, context.moments.fault_injected_ns, node, cls), within_s, what)
+    since_fault = context.since_fault
+    since_fault.expect_event(good_reply(service, context.moments.fault_injected_ns, node, cls), within_s, what)
     since_ns = last_failure_ns(context, service, within_s, cls)
-    context.since_fault.expect_event(good_reply(service, since_ns, node, cls), within_s, what)
+    since_fault.expect_event(good_reply(service, since_ns, node, cls), within_s, what)
 
 
 def last_failure_ns(context: ScenarioContext, service: str, within_s: float, cls: type[Request]) -> int:

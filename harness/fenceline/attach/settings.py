@@ -13,6 +13,7 @@ from fenceline.model.strict import Name, SingleLine, Strict
 from fenceline.model.units import Duration
 
 FILE = "attach.yaml"
+BOOT_TIMEOUT_S = 600.0
 #: In a probe's URL, this stands for each node's own address.
 EACH_NODE = "each-node"
 
@@ -134,7 +135,9 @@ class AttachSettings(Strict):
     )
     drbd: dict[Name, Word] = Field(default_factory=dict, description="{DRBD resource in the topology: its real name}")
     firewall: Literal["nftables", "iptables"] = Field("nftables", description="the tool that drops packets")
-    boot_timeout: Duration = Field(600.0, ge=10, description="time from power-on until a node must answer on SSH")
+    boot_timeout: Duration = Field(
+        BOOT_TIMEOUT_S, ge=10, description="time from power-on until a node must answer on SSH"
+    )
     probe_host: Host | None = Field(None, description="the machine from which clients probe; default: the controller")
 
 

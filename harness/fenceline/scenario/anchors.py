@@ -6,6 +6,7 @@ event never comes or the action fails, the log records that and the run is INVAL
 
 from __future__ import annotations
 
+import math
 import re
 import threading
 from collections.abc import Callable
@@ -87,6 +88,7 @@ class AnchoredAction:
         self._lock = threading.Lock()
         self._thread: threading.Thread | None = None
         self._done = Flag(log.clock)
+        self._due_ns = 0
         self._is_disarmed = False
         self.problem: str | None = None
         log.listeners.append(self._listen)
@@ -97,9 +99,11 @@ class AnchoredAction:
         with self._lock:
             if self._thread is not None or self._is_disarmed:
                 return
+            self._due_ns = event.t_ns + round(self._delay * 1e9)
             self._thread = self._log.clock.thread(lambda: self._run(event), self.what)
 
     def _run(self, event: Event) -> None:
+        self._thread = threading.current_thread()  # ``_listen`` may not have stored it yet
         # the delay counts from the event's timestamp, not from its arrival
         self._log.clock.sleep(self._delay - (self._log.clock.now_ns() - event.t_ns) / 1e9)
         actual_delay_s = (self._log.clock.now_ns() - event.t_ns) / 1e9
@@ -133,10 +137,15 @@ class AnchoredAction:
         if self.problem:
             raise FaultError(f"{self.what}: {self.problem}")
 
-    def wait_if_running(self) -> bool:
-        """Wait for an action whose event has occurred, and return whether it has ended only now."""
-        is_running = self._thread is not None and not self._done.is_set()
-        return is_running and self._done.wait(self._delay + _ACTION_TIMEOUT_S)
+    @property
+    def is_caller(self) -> bool:
+        """Whether the calling thread is that of this action."""
+        return self._thread is threading.current_thread()
+
+    def wait_if_due(self, until_ns: float) -> bool:
+        """Wait for the action if it is known to start by ``until_ns``, and return whether it has ended only now."""
+        is_running = self._thread is not None and not self.is_caller and not self._done.is_set()
+        return is_running and self._due_ns <= until_ns and self._done.wait(self._delay + _ACTION_TIMEOUT_S)
 
     def disarm(self, within: float = _ACTION_TIMEOUT_S) -> str | None:
         """Stop waiting for the event, and give a started action ``within`` seconds to finish.
@@ -198,9 +207,14 @@ class Anchors:
         for anchored in self._actions:
             anchored.wait(within)
 
-    def wait_for_running(self) -> bool:
-        """Wait for an action whose event has occurred, and return whether there was one."""
-        return any(anchored.wait_if_running() for anchored in self._actions)
+    @property
+    def is_caller(self) -> bool:
+        """Whether the calling thread is that of an anchored action."""
+        return any(anchored.is_caller for anchored in self._actions)
+
+    def wait_for_due(self, until_ns: float = math.inf) -> bool:
+        """Wait for an action that is known to start by ``until_ns``, and return whether there was one."""
+        return any(anchored.wait_if_due(until_ns) for anchored in self._actions)
 
     def end(self) -> None:
         """End the scenario's actions, and record in the log those that never ran or failed."""

@@ -375,13 +375,13 @@ class ScenarioContext:
         Call this before a check without a deadline, which would otherwise see the cluster as it was before the faults.
         """
         settle(self.run.log, self.cluster.topology, self.cluster.progress)
-        if self.anchors.wait_for_running():
+        if self.anchors.wait_for_due():
             self.settle()
 
     def wait_for_interruptions(self, within: float, check: Callable[[], Any] = lambda: None) -> None:
         """Wait until the cluster has noticed the faults, and call ``check`` whenever it may have changed.
 
-        Faults that end by themselves are waited for until ``within`` seconds after the last fault.
+        Scheduled steps and timed faults are waited for until ``within`` seconds after the last fault.
         """
         self._wait_while(pending_interruptions, within, check)
 
@@ -390,5 +390,10 @@ class ScenarioContext:
         self._wait_while(pending_changes, within, check)
 
     def _wait_while(self, find_pending: Callable[..., Any], within: float, check: Callable[[], Any]) -> None:
-        find = partial(find_pending, until_ns=self.moments.last_fault_ns + round(within * 1e9))
-        wait_while_pending(self.run.log, self.cluster.topology, self.progress, find, check)
+        until_ns = self.moments.last_fault_ns + round(within * 1e9)
+        find = partial(find_pending, until_ns=until_ns)
+        while True:
+            wait_while_pending(self.run.log, self.cluster.topology, self.progress, find, check)
+            if not self.anchors.wait_for_due(until_ns):
+                return
+            check()

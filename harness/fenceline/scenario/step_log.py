@@ -93,7 +93,7 @@ class StepLog:
         Deadlines count as if it were a step of ``kind``, so that one step may inject and expect several times.
         """
         __tracebackhide__ = True
-        if kind:
+        if kind and not self._context.anchors.is_caller:  # that would shorten the time that later steps cover
             self._context.moments.mark_step_start(kind)
         try:
             yield

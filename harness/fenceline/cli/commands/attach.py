@@ -28,7 +28,7 @@ def attach(args: argparse.Namespace) -> int:
     from fenceline.attach.relay import Relay
     from fenceline.config.adopt.attach_settings import attach_settings_text
     from fenceline.config.adopt.live_status import settled_state
-    from fenceline.config.adopt.project_builder import make_project
+    from fenceline.config.adopt.project_builder import allow_for_boot, make_project
     from fenceline.config.formats.source import Source
     from fenceline.config.source.input_files import classify_sources
     from fenceline.config.source.tools import find_tools
@@ -51,6 +51,7 @@ def attach(args: argparse.Namespace) -> int:
                 sources, None, args.budget, frozenset(args.stub), find_tools(), settled_state(members[0])
             )
         text = attach_settings_text(project, members, probe_host)
+    allow_for_boot(project, settings.BOOT_TIMEOUT_S)
     project.files |= {settings.FILE: (text, 0o644), audit.FILE: ("".join(log.entries), 0o600)}
     folder = Path(args.into) if args.into else default_folder(project.topology.name)
     project.write(folder)

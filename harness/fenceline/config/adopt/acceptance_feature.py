@@ -19,7 +19,7 @@ from fenceline.storage.drbd.resources import resource_of
 _CHAOS_S = 60
 #: Time for a node that starts alone to act: Pacemaker waits for dc-deadtime (20 s) and fences the others; Heartbeat
 #: waits for initdead.
-_ALONE_S = 45
+_ALONE_S = 75
 #: (phrase in a lint diagnostic's ``shown_by``, key of the scenario that demonstrates it). Among the keys, "dark" is a
 #: power loss of all nodes, and "stun" a brief pause of one.
 SCENARIO_BY_PHRASE = (
@@ -497,12 +497,11 @@ def _cluster_wide_faults(
     if len(members) > 1:
         alone, *others = members
         # If the stack uses quorum, that decides whether the lone node may serve. In any other stack it must serve.
-        settle_s = math.ceil(topology.boot_time + _ALONE_S)
         then: tuple[str, ...] = (f'Then "{name}" answers within {recovery_s} seconds',)
         if "quorum" in capabilities:
-            then = (f"When {settle_s} seconds pass", "Then no service ran without quorum")
+            then = (f"When {_ALONE_S} seconds pass", "Then no service ran without quorum")
         elif not serves_clients(topology.services[name]):
-            then = (f"When {settle_s} seconds pass",)
+            then = (f"When {_ALONE_S} seconds pass",)
         yield Scenario(
             "alone",
             "The whole cluster loses power, and one node starts alone",

@@ -109,6 +109,12 @@ def make_project(
     return project
 
 
+def allow_for_boot(project: Project, boot_s: float) -> None:
+    """Give the scenarios of ``project`` deadlines for servers that take up to ``boot_s`` seconds to boot."""
+    topology = project.topology.model_copy(update={"boot_time": boot_s})
+    project.files[FEATURE] = feature_text(topology, project.budget, project.diagnostics), 0o644
+
+
 def _adopt(
     files: list[InputFile],
     name: str | None,
