@@ -10,6 +10,7 @@ import math
 import re
 import threading
 from collections.abc import Callable
+from contextvars import ContextVar
 from typing import Any
 
 from fenceline.core.clock import Flag
@@ -30,6 +31,8 @@ from fenceline.observe.log import EventLog
 
 Predicate = Callable[[Event], bool]
 _ACTION_TIMEOUT_S = 60.0
+#: Whether the running code is an anchored action. Not a thread-local: the simulation's threads are greenlets.
+IS_ANCHORED = ContextVar("is_anchored", default=False)
 
 
 def _event_of_kind(kind: str, **data: Any) -> Callable[[str | None], Predicate]:
@@ -103,7 +106,7 @@ class AnchoredAction:
             self._thread = self._log.clock.thread(lambda: self._run(event), self.what)
 
     def _run(self, event: Event) -> None:
-        self._thread = threading.current_thread()  # ``_listen`` may not have stored it yet
+        IS_ANCHORED.set(True)
         # the delay counts from the event's timestamp, not from its arrival
         self._log.clock.sleep(self._delay - (self._log.clock.now_ns() - event.t_ns) / 1e9)
         actual_delay_s = (self._log.clock.now_ns() - event.t_ns) / 1e9
@@ -137,14 +140,9 @@ class AnchoredAction:
         if self.problem:
             raise FaultError(f"{self.what}: {self.problem}")
 
-    @property
-    def is_caller(self) -> bool:
-        """Whether the calling thread is that of this action."""
-        return self._thread is threading.current_thread()
-
     def wait_if_due(self, until_ns: float) -> bool:
         """Wait for the action if it is known to start by ``until_ns``, and return whether it has ended only now."""
-        is_running = self._thread is not None and not self.is_caller and not self._done.is_set()
+        is_running = self._thread is not None and not self._done.is_set()
         return is_running and self._due_ns <= until_ns and self._done.wait(self._delay + _ACTION_TIMEOUT_S)
 
     def disarm(self, within: float = _ACTION_TIMEOUT_S) -> str | None:
@@ -207,14 +205,9 @@ class Anchors:
         for anchored in self._actions:
             anchored.wait(within)
 
-    @property
-    def is_caller(self) -> bool:
-        """Whether the calling thread is that of an anchored action."""
-        return any(anchored.is_caller for anchored in self._actions)
-
     def wait_for_due(self, until_ns: float = math.inf) -> bool:
         """Wait for an action that is known to start by ``until_ns``, and return whether there was one."""
-        return any(anchored.wait_if_due(until_ns) for anchored in self._actions)
+        return not IS_ANCHORED.get() and any(anchored.wait_if_due(until_ns) for anchored in self._actions)
 
     def end(self) -> None:
         """End the scenario's actions, and record in the log those that never ran or failed."""

@@ -15,6 +15,7 @@ import pytest
 from fenceline.core.errors import CheckFailed, ClusterSilent, FaultError, Undecided
 from fenceline.model.event import Step
 from fenceline.model.verdict import Harm
+from fenceline.scenario.anchors import IS_ANCHORED
 
 #: These end a scenario without a failure of the cluster or of the harness.
 UNDECIDED_ERRORS = Undecided, pytest.skip.Exception, pytest.xfail.Exception
@@ -93,7 +94,7 @@ class StepLog:
         Deadlines count as if it were a step of ``kind``, so that one step may inject and expect several times.
         """
         __tracebackhide__ = True
-        if kind and not self._context.anchors.is_caller:  # that would shorten the time that later steps cover
+        if kind and not IS_ANCHORED.get():  # that would shorten the time that later steps cover
             self._context.moments.mark_step_start(kind)
         try:
             yield
