@@ -37,6 +37,7 @@ from fenceline.model.verdict import Harm
 from fenceline.scenario.context import ScenarioContext
 from fenceline.scenario.step_requirements import detects, needs
 from fenceline.scenario.timed_assertions import DeadlineMissed
+from fenceline.scenario.vip_tracker import responders
 from fenceline.stacks.state import ClusterState
 
 
@@ -119,10 +120,11 @@ def restarted_in_place(context: ScenarioContext, service: str, node: str, second
     is_served = served_by(context, service, start.t_ns - start.late_ns, name)
     reply = expect_return(context, service, is_served, float(seconds), f"{service} answered by {name}")
     _require_same_boot(context, name, reply, f"did not restart {service}")
-    since_ns = context.moments.fault_step_start_ns
-    for other in filter(good_reply(service, since_ns), context.run.log.events()) if settings.active == "one" else ():
-        if other.t_ns < reply.t_ns and not served_by(context, service, since_ns, name)(other):
-            raise CheckFailed(f"{service} was not restarted in place: {other.sender} answered in between")
+    is_good, responder = good_reply(service, context.moments.fault_step_start_ns), responders(context.run.log, settings)
+    for other in filter(is_good, context.run.log.events()) if settings.active == "one" else ():
+        # A request that waited for the restart was sent while no node had the VIP.
+        if other.t_ns < reply.t_ns and responder(other) not in (None, name):
+            raise CheckFailed(f"{service} was not restarted in place: {responder(other)} answered in between")
 
 
 def _require_same_boot(context: ScenarioContext, node: str, event: Event, failure: str) -> None:

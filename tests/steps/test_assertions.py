@@ -189,6 +189,18 @@ def test_a_reboot_or_a_return_is_no_restart_in_place(context, emit, reply, messa
     red(assertions.restarted_in_place, context, "web", A, "5", match=message)
 
 
+@pytest.mark.parametrize("holder", [None, "rs-02"])
+def test_a_reply_without_a_sender_counts_for_the_holder_of_the_vip(context, emit, reply, holder):
+    if holder:
+        emit(holder, "address", ip=str(context.cluster.topology.services["web"].vip.address), present=True)
+    context.clock.sleep(0.1)
+    reply(None)
+    emit("rs-01", "listen", port=80, present=True)
+    context.clock.sleep(0.1)
+    reply("rs-01")
+    (red if holder else green)(assertions.restarted_in_place, context, "web", A, "5")
+
+
 # -- quorum and membership -----------------------------------------------------------------------------------------
 
 
