@@ -20,6 +20,7 @@ from collections.abc import Iterable, Iterator
 from concurrent.futures import ThreadPoolExecutor, as_completed
 from dataclasses import asdict, dataclass, field
 from datetime import UTC, datetime
+from fnmatch import fnmatch
 from pathlib import Path
 from xml.etree import ElementTree
 
@@ -62,6 +63,7 @@ _HOST_CHECKS = {
     "the contract of the live faults": ".venv/bin/python -m benchmarks.attach.contract",
     "attach through a jump host": ".venv/bin/python -m benchmarks.attach.access --release bookworm",
     "provisioning by script, sweep and --keep-on-failure": ".venv/bin/pytest release/test_workflows.py",
+    "a third-party disk image": "env FENCELINE_OWN_IMAGE=make .venv/bin/pytest tests/machines/image/test_own_image.py",
     "KVM on Debian 13": "script/check-kvm-host",
 }
 
@@ -261,7 +263,7 @@ def main() -> int:
     parser = argparse.ArgumentParser(
         "script/release-check", description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter
     )
-    parser.add_argument("text", nargs="*", help=f"only the checks whose part or name contains one: {', '.join(PARTS)}")
+    parser.add_argument("text", nargs="*", help=f"only these parts ({', '.join(PARTS)}), or names such as '*drbd*'")
     parser.add_argument("--since", metavar="COMMIT", help="also run the checks whose results are older than COMMIT")
     parser.add_argument("--status", action="store_true", help="run nothing, and only write the tables")
     parser.add_argument("-j", "--jobs", type=int, default=2, help="simulations at a time (default: 2)")
@@ -274,7 +276,7 @@ def main() -> int:
         check
         for check in checks
         if (check.part, check.name) not in done and not options.status
-        if not options.text or any(text == check.part or text in check.name for text in options.text)
+        if not options.text or any(text == check.part or fnmatch(check.name, text) for text in options.text)
     ]
     if selected and (changes := _git("status", "--porcelain", "--", *_CODE)):
         parser.error(f"a result must belong to a commit; commit these first:\n{changes}")

@@ -20,6 +20,7 @@ from fenceline.attach.backend import shaper
 from fenceline.attach.firewall import FIREWALLS, Rule
 from fenceline.attach.machine import AttachedMachine
 from fenceline.attach.programs import recorder, relay
+from fenceline.attach.settings import AttachError
 from fenceline.attach.spool import SpoolReader
 from fenceline.attach.stop import LiveLog
 from fenceline.attach.takeover import TakeoverGuard
@@ -123,6 +124,17 @@ def test_a_node_that_has_not_joined_does_not_change_its_outdated_cib(stack, cib)
     stack.standby("rs-01", True)
     cib.write_text(outdated := cib.read_text().replace('join="member"', 'join="down"'))
     assert shell(stack.restore_script("standby", "rs-01")) == 1 and cib.read_text() == outdated
+
+
+def test_the_original_value_of_a_property_is_that_of_the_real_cluster(stack):
+    stack.set_property("maintenance-mode", "true")
+    assert stack.original_property("maintenance-mode") == "false"
+
+
+@pytest.mark.parametrize("status", [0, 124])
+def test_pacemaker_is_idle_only_if_the_wait_for_its_actions_ends(stack, stub, status):
+    stub("crm_resource", f"exit {status}")
+    assert stack.is_idle() is (status == 0)
 
 
 def test_a_move_never_lifts_a_ban(stack, cib):
@@ -428,3 +440,9 @@ def test_healing_lets_no_node_back_that_was_taken_over(cluster, evidence, is_fro
     with pytest.raises(MachineError, match="stays isolated"):
         machine.resume() if is_frozen else machine.remove_rules("cut")
     assert [event.kind for event in cluster.log.events()][1:] == ["broken"] and cluster.log.stop_switch.reason
+
+
+def test_a_node_without_a_firewall_is_refused_with_the_reason(cluster):
+    cluster.machine.session.run.return_value = Result("", 127, "", "nft: not found\nmore", 0.0)
+    with pytest.raises(AttachError, match=r"rs-01 cannot drop packets \(nft: not found\): install"):
+        cluster.machine.require_firewall()

@@ -7,12 +7,14 @@ import dataclasses
 import time
 from pathlib import Path
 from typing import Any, ClassVar
+from unittest.mock import Mock
 
 import pytest
 
 from fenceline.chaos.episode import EpisodeRunner
 from fenceline.chaos.executor import ScheduleExecutor, run_chaos
 from fenceline.chaos.history import open_chaos_history
+from fenceline.chaos.outcome import InterruptedAfterVerdict
 from fenceline.chaos.schedule import SCHEDULE_FILE, ScheduleError, load_schedule, parse_schedule
 from fenceline.core.errors import ClusterError, FaultError
 from fenceline.core.progress import Progress
@@ -318,6 +320,16 @@ def test_an_episode_is_a_judged_run(tickle, tmp_path, monkeypatch):
     assert load_schedule(folder / SCHEDULE_FILE).driver == "uml"  # the one that ran it
     with open_chaos_history(tmp_path / "history.sqlite") as history:
         assert [row[3] for row in history.episodes()] == ["INVALID"]
+
+
+def test_ctrl_c_after_the_verdict_loses_no_outcome(tickle, tmp_path, monkeypatch):
+    monkeypatch.setattr("fenceline.scenario.pool.ProvisionedCluster", FakeCluster)
+    monkeypatch.setattr(EpisodeRunner, "_release", Mock(side_effect=KeyboardInterrupt))
+    runner = EpisodeRunner(ClusterPool(ClusterOptions("uml"), Progress(print)), tmp_path / "runs")
+    with pytest.raises(KeyboardInterrupt) as caught:
+        runner.run(schedule({"fault": "tickle", "with": {"node": A}, "at": 0, "for": 0.1}), "a test")
+    runner.pool.close()
+    assert isinstance(caught.value, InterruptedAfterVerdict) and caught.value.outcome.confirmed == 1
 
 
 def test_an_invalid_schedule_builds_no_cluster(tmp_path, monkeypatch):

@@ -124,3 +124,14 @@ def test_only_the_users_files_on_working_machines_are_blamed_for_an_unhealthy_st
         with pytest.raises(ClusterError, match="does not answer on its VIP") as caught:
             Waits(cluster).healthy(1, may_clean_up=True)
     assert type(caught.value) is error
+
+
+@pytest.mark.parametrize(("result", "is_blamed"), [("error", True), ("Timed Out", False)])
+def test_an_overloaded_host_explains_only_a_timeout(tmp_path, monkeypatch, result, is_blamed):
+    monkeypatch.setattr("fenceline.cluster.waits.host_delay_s", lambda events, span: 100)
+    with make_cluster(FINAL, tmp_path) as cluster:
+        cluster.client.services, cluster.answering["orders"] = ("orders",), False
+        for event in operations([f"node1 start {result}", f"node2 start {result}"]):
+            cluster.log.emit(event)
+        with pytest.raises(ClusterError, match="does not start" if is_blamed else "the host is overloaded"):
+            Waits(cluster).healthy(1, may_clean_up=True)

@@ -376,3 +376,18 @@ def test_clock_step_is_relative_to_the_guest_clock(cluster, slow):
     make_fault("clock-step", node="rs-01", seconds=60).inject(cluster)
     (line,) = [line for line in guest.asked if "clock_settime" in line]
     assert float(line.split()[-1]) == pytest.approx(60 - slow, abs=0.9)  # the required precision of a clock reading
+
+
+def test_a_logout_may_lose_its_connection_only_with_the_machine(cluster, monkeypatch):
+    monkeypatch.setattr("fenceline.faults.storage.iscsi._POWER_OFF_TIMEOUT_S", 0.05)
+    fault = make_fault("session-logout", node="rs-01")
+    cluster.guests["rs-01"].answers("--logout", status=-1)
+    with pytest.raises(FaultError, match="--logout gave -1"):
+        fault.inject(cluster)
+
+    def crash() -> str:
+        cluster.log.record("power", "rs-01", "power.off", {"why": "crash"})
+        return ""
+
+    cluster.guests["rs-01"].answers("--logout", crash, status=-1)
+    fault.inject(cluster)

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import pickle
+
 import pytest
 
 from fenceline.model.event import Event, is_fencing
@@ -64,3 +66,9 @@ def test_the_reason_is_the_deciding_check_result():
 )
 def test_which_power_events_are_fencing(kind, why, is_one):
     assert is_fencing(Event(1, "machine", "rs-01", kind, {"why": why})) is is_one
+
+
+def test_an_event_keeps_its_type_on_the_way_from_a_forked_run():
+    event = Event(7, "power", "rs-01", "power.off", {"why": "fence"}, 3)
+    copy = pickle.loads(pickle.dumps(event))
+    assert (type(copy), copy) == (type(event), event)

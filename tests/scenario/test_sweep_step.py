@@ -108,6 +108,12 @@ def test_a_scenario_runs_without_the_step_and_then_at_each_point(tmp_path, worke
         assert f"PASSED f0.feature::test_everywhere at {at / 1e9:.9f} s" in run.output
 
 
+def test_every_moment_includes_the_events_in_between(tmp_path):
+    feature = FEATURE.replace("2 moments", "every moment")
+    run = session(tmp_path, feature, options=("--fenceline-driver=virtual",), conftest=STEPS)
+    assert "4 passed" in run.output, run.output
+
+
 def test_swept_scenarios_are_known_before_a_cluster_is_acquired():
     assert is_swept("at every moment between fencing starts and rs-02 has the VIP: the power of rs-02 is cut")
     assert is_swept("at 12 moments between fencing starts and rs-02 has the VIP: the power of rs-02 is cut")

@@ -100,8 +100,8 @@ class Stack(Protocol):
             ClusterError: If the command fails or no member is online.
         """
 
-    def move(self, service: str, target: str | None) -> None:
-        """Start a clean move of ``service`` to ``target``, or to any other node if that is None."""
+    def move(self, service: str, target: str) -> None:
+        """Start a clean move of ``service`` to ``target``."""
 
     def clear_moves(self, service: str) -> None:
         """Remove the constraints that a move of ``service`` left behind."""
@@ -298,10 +298,9 @@ class SessionStack(ABC):
         timeout_s = math.ceil(within)
         return self._sessions[node].run(["timeout", str(timeout_s), *arguments], within=timeout_s + 1).out
 
-    def _first_non_owner(self, service: str) -> str:
-        """Return the first member that does not run ``service``."""
-        owner = self.state().owner(service)
-        return next(node for node in self.topology.cluster_nodes if node != owner)
+    def standby(self, node: str, on: bool) -> None:
+        """Raise ``ClusterError``: most stacks have no standby mode."""
+        raise ClusterError(f"the {self.name} stack offers no standby")
 
     def epoch(self) -> int | None:
         """Return None: most stacks do not count configuration changes."""

@@ -120,12 +120,11 @@ class ReplicatingStack(SessionStack):
         """Ask ``primary``. See ``Stack``."""
         return self._status(primary, 10.0).synchronous
 
-    def move(self, service: str, target: str | None) -> None:
-        """Switch over to ``target``, or to the first replica."""
+    def move(self, service: str, target: str) -> None:
+        """Switch over to ``target``."""
         primary = self.state().coordinator
         if primary is None:
             raise ClusterError("there is no primary to switch over from")
-        target = target or self._first_non_owner(service)
         if target == primary:
             raise ClusterError(f"{target} is the primary already")
         self._switch_over(primary, target)
@@ -138,10 +137,6 @@ class ReplicatingStack(SessionStack):
     def has_moves(self, service: str) -> bool:
         """Return whether the target of the last switchover is the primary."""
         return self._moved is not None and self.state().coordinator == self._moved
-
-    def standby(self, node: str, on: bool) -> None:
-        """Raise ``ClusterError``: there is no standby mode."""
-        raise ClusterError(f"the {self.name} stack offers no standby")
 
     def start_daemon(self, node: str, daemon: str) -> None:
         """Start the units of the cluster software that are not running."""

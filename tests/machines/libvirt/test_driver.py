@@ -14,6 +14,7 @@ from fenceline.journal.journal import Journal, open_entries  # noqa: E402
 from fenceline.machines.libvirt import daemon as libvirtd  # noqa: E402
 from fenceline.machines.libvirt import support as libvirt_run  # noqa: E402
 from fenceline.machines.libvirt.driver import LibvirtDriver, undefine_domain  # noqa: E402
+from fenceline.machines.libvirt.kind import Libvirt  # noqa: E402
 from fenceline.machines.protocol import DriverContext, MachineSpec, Nic, Power  # noqa: E402
 from tests.clocks import eventually  # noqa: E402
 from tests.fakes import read_chunk  # noqa: E402
@@ -285,6 +286,26 @@ def test_a_path_too_long_for_a_socket_is_refused_before_anything_is_made(rig, mo
 
 def test_undefine_domain_ignores_a_missing_domain():
     undefine_domain(FAKE, "rs-01", "6c9b4d0e-6ac5-5ac4-b9fc-000000000001")
+
+
+def test_the_domain_of_a_killed_run_is_removed(machine):
+    machine.start()
+    Libvirt().remove({"uri": FAKE, "name": machine.domain_name, "uuid": machine.uuid})
+    assert machine.domain_name not in [domain.name() for domain in machine.host.connection.listAllDomains()]
+
+
+def test_a_missing_qemu_process_is_reported_with_its_log(tmp_path):
+    (tmp_path / "log/qemu").mkdir(parents=True)
+    (tmp_path / "log/qemu/rs-01.log").write_text("cannot allocate memory")
+    assert "cannot allocate memory" in libvirtd.Libvirtd.qemu_log(SimpleNamespace(folder=tmp_path), "rs-01")
+
+
+@pytest.mark.parametrize(
+    ("action", "arguments"), [("slow_down", [2]), ("fail_sectors", [0, range(8)]), ("tear_writes", [0.5])]
+)
+def test_faults_of_simulated_hardware_are_refused(machine, action, arguments):
+    with pytest.raises(MachineError, match="try another --driver"):
+        getattr(machine, action)(*arguments)
 
 
 def test_undefine_domain_refuses_another_name():

@@ -129,14 +129,12 @@ def test_only_the_given_node_is_queried(stack, sessions):
 
 def test_commands(stack, sessions):
     stack.move("web", "rs-02")
-    stack.move("web", None)
     stack.clear_moves("web")
     stack.standby("rs-01", True)
     stack.standby("rs-01", False)
     stack.cleanup()
     assert [" ".join(c[2:]) for c in sessions["rs-01"].commands if "crm_mon" not in c] == [
         "crm_resource --move --resource web --node rs-02",
-        "crm_resource --move --resource web",
         "crm_resource --clear --resource web",
         "crm_attribute --node rs-01 --name standby --update on",
         "crm_attribute --node rs-01 --name standby --update off",

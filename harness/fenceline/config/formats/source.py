@@ -35,9 +35,6 @@ class Location(str):
         location.file, location.line = file, line
         return location
 
-    def __getnewargs__(self) -> tuple[str, int]:  # type: ignore[override]
-        return self.file, self.line
-
     @classmethod
     def of(cls, place: str) -> Location:
         """Return ``place`` if it is a location, or else the location of the whole file of that name."""

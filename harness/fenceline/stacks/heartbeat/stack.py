@@ -80,12 +80,11 @@ class HeartbeatStack(SessionStack):
     def _status(self, node: str, within: float = 10.0) -> status.NodeStatus:
         return status.parse(node, self._sessions[node].run(status.COMMAND, within=within).out)
 
-    def move(self, service: str, target: str | None) -> None:
-        """Move ``service`` with ``hb_takeover``, to ``target`` or away from its current node.
+    def move(self, service: str, target: str) -> None:
+        """Move ``service`` with ``hb_takeover`` to ``target``.
 
         All services with the same preferred node move too, because Heartbeat can only move them together.
         """
-        target = target or self._first_non_owner(service)
         scope = "local" if config.preferred_node(self.topology, service) == target else "foreign"
         self.command([f"{_TOOLS}/hb_takeover", scope], node=target)
         self._moved[service] = target

@@ -76,9 +76,8 @@ class OwnKeepalived(KeepalivedStack):
             )
         }
 
-    def move(self, service: str, target: str | None) -> None:
+    def move(self, service: str, target: str) -> None:
         """Stop keepalived on all directors except the target, as an administrator would."""
-        target = target or self._first_non_owner(service)
         self._systemctl(target, "start", "keepalived")
         for node in self.topology.cluster_nodes:
             if node != target and self._is_reachable(node):

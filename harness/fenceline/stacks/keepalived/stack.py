@@ -132,12 +132,11 @@ class KeepalivedStack(SessionStack):
             if not any(director.vrrp.get(name) == "BACKUP" and port in director.ports for director in statuses)
         }
 
-    def move(self, service: str, target: str | None) -> None:
+    def move(self, service: str, target: str) -> None:
         """Move the VIP by putting all directors except the target into FAULT through their track files.
 
         The current master announces that in an advert, so the target takes over at once.
         """
-        target = target or self._first_non_owner(service)
         for node in self.topology.cluster_nodes:
             if self._is_reachable(node):
                 # An earlier move may have put the target into FAULT.
@@ -158,10 +157,6 @@ class KeepalivedStack(SessionStack):
         """Return whether the target of the last move reports that it is the master."""
         target = self._moved.get(service)
         return target is not None and self._status(target).vrrp.get(service) == "MASTER"
-
-    def standby(self, node: str, on: bool) -> None:
-        """Raise ``ClusterError``: keepalived has no standby mode."""
-        raise ClusterError("the keepalived stack offers no standby")
 
     def start_daemon(self, node: str, daemon: str) -> None:
         """Start the keepalived unit, or start a proxy with the same command as at boot."""

@@ -271,11 +271,8 @@ class AttachedPacemaker(PacemakerStack):
             return f"the configuration does not let {service} run on {node}"
         return None
 
-    def move(self, service: str, target: str | None) -> None:
-        if target:
-            self._add_location(self._location_marks(service)[None], service, target, "INFINITY")
-        elif owner := self.state().owner(service):
-            self.ban(service, owner)
+    def move(self, service: str, target: str) -> None:
+        self._add_location(self._location_marks(service)[None], service, target, "INFINITY")
 
     def ban(self, service: str, node: str) -> None:
         self._add_location(self._location_marks(service)[node], service, node, "-INFINITY")

@@ -279,10 +279,9 @@ class PacemakerStack(SessionStack):
         outputs = [self._run_with_timeout(node, ["sh", "-c", script], 90.0) for node in self.topology.cluster_nodes]
         return any(output.strip() for output in outputs)
 
-    def move(self, service: str, target: str | None) -> None:
-        """Move ``service`` with crm_resource, to ``target`` or away from its current node."""
-        node_option = ["--node", self._member_name(target)] if target else []
-        move = ["crm_resource", "--move", *self._move_options(service), *node_option]
+    def move(self, service: str, target: str) -> None:
+        """Move ``service`` with crm_resource to ``target``."""
+        move = ["crm_resource", "--move", *self._move_options(service), "--node", self._member_name(target)]
         try:
             self.command(move)
         except CommandFailed as error:
