@@ -7,6 +7,7 @@ ssh www 'cat >/etc/rc.local && chmod +x /etc/rc.local && /etc/rc.local' <<SCRIPT
 sysctl net.ipv4.conf.all.arp_ignore=1 net.ipv4.conf.all.arp_announce=2
 ip address add $vip/32 dev lo
 SCRIPT
+ssh www 'touch /etc/init.d/legacy && ln -s ../init.d/legacy /etc/rc2.d/S01legacy'
 priority=150
 for node in node1 node2; do
     interface=FENCELINE_INTERFACE_${node^^}_SERVICE
@@ -14,7 +15,7 @@ for node in node1 node2; do
 vrrp_instance web {
     interface ${!interface}
     virtual_router_id 51
-    priority $((priority--))
+    priority $priority
     virtual_ipaddress {
         $vip/24
     }
@@ -29,4 +30,5 @@ virtual_server $vip 80 {
     }
 }
 CONF
+    priority=$((priority - 1))
 done

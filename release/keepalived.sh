@@ -15,7 +15,7 @@ vrrp_script nginx_runs {
 vrrp_instance web {
     interface ${!interface}
     virtual_router_id 51
-    priority $((priority--))
+    priority $priority
     nopreempt
     virtual_ipaddress {
         ${FENCELINE_FREE_ADDRESSES%% *}/24
@@ -25,4 +25,5 @@ vrrp_instance web {
     }
 }
 CONF
+    priority=$((priority - 1))
 done

@@ -130,7 +130,7 @@ def test_a_fault_that_no_feature_heals_is_healed(topology, fault):
 def test_a_replay_runs_commands_at_its_prompt():
     write_test("haproxy-keepalived", "fenceline.inject('power-off', node='the standby')", "fenceline.sleep(30)")
     run(*PYTEST, "--driver=virtual")
-    command = [FENCELINE, "replay", "latest", "--until=25s"]
+    command = [FENCELINE, "replay", "latest", "--until=25s", "--allow-executable"]
     output = subprocess.check_output(command, input="nodes\nexec lb1 expr 6000 + 42\nquit\n", text=True, timeout=600)
     assert re.search(r"lb1 +on +process \d+\nlb2 +off", output) and "6042" in output
 
@@ -139,6 +139,7 @@ def test_an_ordinary_user_provisions_a_director():
     write_topology("director.sh", 2, ["nginx-light", "keepalived"], www={"role": "real-server"})
     write_test("own", "fenceline.inject('power-off', node='the active node')", "fenceline.expect_failover()")
     assert "1 passed" in run("unshare", "--user", "--map-user=1000", "--map-group=1000", *PYTEST, "--driver=virtual")
+    assert "without a systemd unit on www:" in run(FENCELINE, "judge", "latest")
 
 
 def test_a_cluster_is_reused_in_real_time():

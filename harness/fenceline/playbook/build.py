@@ -50,8 +50,15 @@ for unit in $(systemctl list-units --plain --no-legend --type=service --state=ru
     [ "$(systemctl is-enabled $unit)" != disabled ] || [ -e /run/systemd/system/$unit.d/50-pacemaker.conf ] ||
         systemctl list-dependencies --all --plain multi-user.target | grep -qF " $unit" || echo $unit
 done"""
-#: Prints what a stock system would mount at boot. The image has no systemd-fstab-generator.
-_FSTAB_MOUNTS = "findmnt --fstab --noheadings --output TARGET --options nonoauto | grep -vx /"
+#: The image has none of systemd's generators: {a command that prints what would need one: the consequence}.
+_NEEDS_GENERATOR = {
+    "findmnt --fstab --noheadings --output TARGET --options nonoauto | grep -vx /": (
+        "/etc/fstab on {}: it is mounted later than on a stock host"
+    ),
+    "for name in $(ls /etc/rc2.d | sed -n 's/^S..//p'); do systemctl cat $name >/dev/null || echo $name; done": (
+        "init scripts without a systemd unit on {}: they do not run at boot"
+    ),
+}
 #: Without the marker, the next boot unpacks the seed's files for the driver and the stack that are used then.
 _CLEAN_UP = f"rm -f {_APT_SETTINGS} {SCRIPT_SSH_CONFIG} /var/lib/fenceline/seeded; apt-get clean; fstrim / || true"
 
@@ -110,8 +117,9 @@ def _build_draft(blank: Topology, provision: Provision, draft: Path, progress: P
                 _require_same_inputs(provision, inputs)
                 with progress.step("discovering the cluster"):
                     found = discover(cluster, progress)
-            if nodes := [node for node in releases if cluster.session(node).run(_FSTAB_MOUNTS, 120, check=False).out]:
-                not_tested.append(f"/etc/fstab on {', '.join(nodes)}: it is mounted later than on a stock host")
+            for command, consequence in _NEEDS_GENERATOR.items():
+                if nodes := [node for node in releases if cluster.session(node).run(command, 120, check=False).out]:
+                    not_tested.append(consequence.format(", ".join(nodes)))
             started = {node: _finish(cluster, node, draft) for node in releases}
             with progress.step("shutting the machines down"):
                 _shut_down(cluster)

@@ -114,7 +114,8 @@ def seed_stock_boot(topology: Topology, node: str, seed: SeedDisk, result: Provi
     seed.setup.append("modprobe softdog; for w in /dev/watchdog[0-9]*; do ln -sfn $w /dev/watchdog; done")
     for path, disk in topology.provision.devices.items() if node in topology.cluster_nodes else ():
         seed.setup.append(f"mkdir -p {Path(path).parent}; ln -sfn {provided_devices(topology)[disk]} {path}")
-    units = result.started_units.get(node, ()) if result else ()
+    # The image has no generator for /etc/rc.local either. Its unit does nothing without that file.
+    units = ("rc-local.service", *result.started_units.get(node, ())) if result else ()
     seed.late += [*_MOUNT_FSTAB, shlex.join(["systemctl", "start", "--no-block", "multi-user.target", *units])]
     seed.keeps_existing_files = result is not None
     if result is None:  # nothing is observed yet
