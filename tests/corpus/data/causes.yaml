@@ -99,3 +99,25 @@ no-backup-running:
 takeover-while-joining:  # a defect of Pacemaker, which starts the VIP only after the first violation
   names: []
   omits: ["had not started"]
+auto-failback-off:
+  names: ["auto_failback off"]
+auto-failback-on:
+  names: ["auto_failback on"]
+nopreempt:
+  names: ["nopreempt"]
+dropped-announcements:
+  names: ["announcements did not reach the router"]
+no-autostart:
+  names: ["whether lb2 starts keepalived at boot"]
+quorum-ignored:
+  names: ["no-quorum-policy=ignore"]
+patroni-no-watchdog:
+  names: ["mode: 'off'"]
+patroni-watchdog-reset:
+  names: ["did not feed the watchdog"]
+patroni-not-enabled:
+  names: ["etcd.service is masked"]
+sentinel-short-timeout:
+  names: ["down-after-milliseconds fenceline 1000"]
+sentinel-two-masters:
+  names: ["min-replicas-to-write 0"]

@@ -69,7 +69,7 @@ class ObservedCauses(Diagnosis):
             yield Cause(f"{node} was running, but did not rejoin{said}")
         elif self.history.boots(node, since) and not self._has_logged(node, since, units):
             text = f"{node} booted, but its cluster software logged nothing in the next {since.seconds:.0f} s"
-            yield Cause(text, f"whether {' and '.join(units)} are started at boot on {node}")
+            yield Cause(text, f"whether {node} starts {' and '.join(units)} at boot")
 
     def _has_logged(self, node: str, span: Span, programs: tuple[str, ...]) -> bool:
         lines = self.failure.logged("", node, span)

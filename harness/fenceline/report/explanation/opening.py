@@ -8,7 +8,7 @@ from itertools import chain
 
 from fenceline.core.clock import SECOND
 from fenceline.judge.timeline.history import first
-from fenceline.model.event import ArpSent, Step
+from fenceline.model.event import ArpSent, FaultHealed, Step
 from fenceline.model.storage import storage_kinds_in
 from fenceline.model.verdict import Harm
 from fenceline.report.explanation.diagnosis import Cause, Diagnosis, listed
@@ -72,7 +72,7 @@ def _causes(failure: Failure) -> Iterator[Cause]:
 
 
 def _has_stayed(failure: Failure) -> bool:
-    """Return whether a step waited in vain for a move, while the service answered on its old node."""
+    """Return whether a step waited in vain for a move, while the service answered on one node."""
     incident = failure.incident
     if incident is None:
         return True
@@ -80,7 +80,8 @@ def _has_stayed(failure: Failure) -> bool:
     step_ns = max((step.t_ns for step in begins if step.t_ns <= failure.problem.start_ns), default=0)
     answered_ns = failure.problem.start_ns - max(failure.end_ns, step_ns)
     is_brief = incident.seconds * SECOND < answered_ns
-    return is_brief and failure.owner_at(failure.problem.start_ns) == failure.old_owner
+    is_earlier = any(failure.end_ns < healed.t_ns <= step_ns for healed in failure.history.of(FaultHealed))
+    return is_brief and (is_earlier or failure.owner_at(failure.problem.start_ns) == failure.old_owner)
 
 
 def _longest_wait(failure: Failure, diagnoses: list[Diagnosis]) -> Iterator[Cause]:
