@@ -176,3 +176,6 @@ attach through a jump host: >-
   In the second run, the check looked for the plan in the wrong output stream.
 provisioning by script, sweep and --keep-on-failure: >-
   scenario error: all runs gave the right result, but one test looked for the verdict in the wrong output stream.
+features/storage/ha_nfs.feature::test_killed_nfs_server_threads_are_restarted_in_place: >-
+  false alarm: a request that waited for the restart was sent while no node had the VIP, and the step took its reply for
+  another node's. Fixed.

@@ -15,7 +15,7 @@ from fenceline.chaos.schedule import resolve_roles
 from fenceline.core.errors import FaultError
 from fenceline.faults.base import make_fault
 from fenceline.faults.network import shapes
-from fenceline.model.event import View, is_fencing
+from fenceline.model.event import Cleanup, View, is_fencing
 from fenceline.model.totem import Totem
 from fenceline.scenario.context import ScenarioContext
 from fenceline.scenario.step_requirements import injects, needs, plans
@@ -79,6 +79,7 @@ def all_healed(context: ScenarioContext) -> None:
 def cleaned_up(context: ScenarioContext) -> None:
     """Run the cluster's cleanup command. A fence device that has failed too often stays stopped until then."""
     context.cluster.waits.clean_up_failed_actions()
+    context.run.log.add(Cleanup())
 
 
 @when(phrase(r"<other> has lost sight of <node> within <seconds>"))

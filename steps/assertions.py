@@ -11,7 +11,7 @@ from typing import cast
 
 from fenceline.api.ownership import expect_recovery, expect_state, powered_nodes, resources_held
 from fenceline.api.scenario import Scenario
-from fenceline.api.service import expect_outage, expect_return, only_answered_by, served_by
+from fenceline.api.service import expect_not_left, expect_outage, expect_return, only_answered_by, served_by
 from fenceline.api.step_patterns import phrase, then, when
 from fenceline.core.errors import CheckFailed, ClusterSilent
 from fenceline.faults.admin.cluster_software import configuration_digests
@@ -94,8 +94,10 @@ def stops_answering(context: ScenarioContext, service: str, seconds: str) -> Non
 @then(phrase(r"<service> stays on <node> for <seconds>"))
 @detects(Harm.INTERRUPTION)
 def stays(context: ScenarioContext, service: str, node: str, seconds: str) -> None:
-    """Assert that the service stays on the node from now on, wherever it ran before."""
-    only_answered_by(context, service, context.node(node), float(seconds), "node")
+    """Assert that the service stays on the node from now on, and has not left it while earlier steps waited."""
+    name = context.node(node)
+    expect_not_left(context, service, name)
+    only_answered_by(context, service, name, float(seconds), "node")
 
 
 @then(phrase(r"<service> does not answer for <seconds>"))

@@ -45,8 +45,8 @@ def acknowledged_everywhere(context: ScenarioContext, count: str, service: str, 
 def written_again(context: ScenarioContext, service: str, node: str, seconds: str) -> None:
     """Assert that a node acknowledges a record after it has lost another node.
 
-    Records from before it noticed the loss do not count. If the last action was a heal or a manual fencing, the loss
-    precedes that action.
+    Records from before its lock manager noticed the loss do not count. If the last action was a heal or a manual
+    fencing, the loss precedes that action.
     """
     name, topology = context.node(node), context.cluster.topology
 
@@ -67,12 +67,14 @@ def written_again(context: ScenarioContext, service: str, node: str, seconds: st
         else context.since_fault.expect_event(is_loss, float(seconds), f"{name} to lose another node")
     )
     written = context.since_fault.expect_event(
-        written_through(service, name, loss_event.t_ns), float(seconds), f"{service} written through {name}"
+        written_through(service, name, loss_event.t_ns + LOCK_MANAGER_DELAY_NS),
+        float(seconds),
+        f"{service} written through {name}",
     )
     for _, loss in cluster_fs_losses(History(context.run.log.events(), topology)):
         if loss.survivor == name and loss.seen.t_ns == loss_event.t_ns:
             context.progress(
-                f"  {name} wrote again {(written.t_ns - loss_event.t_ns) / 1e9:.2f} s after it lost {loss.lost}"
+                f"  {name} wrote again within {(written.t_ns - loss_event.t_ns) / 1e9:.2f} s of losing {loss.lost}"
             )
 
 
@@ -137,6 +139,7 @@ def froze(context: ScenarioContext) -> None:
 
 @then(phrase(r"every node reads the same of <service>"))
 def reads_the_same(context: ScenarioContext, service: str) -> None:
+    context.settle()
     since_ns = context.clock.now_ns()
     context.cluster.append_client.read_back(service)
     read_through = {

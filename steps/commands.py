@@ -6,23 +6,20 @@ must only look: the judge holds the cluster responsible for whatever it causes.
 
 from __future__ import annotations
 
-import contextlib
 import re
 from collections.abc import Callable
 
 from fenceline.api.commands import expect_no_problem, outcome_text, query, run_as_administrator
+from fenceline.api.logs import matching_line, require_all_lines, wait_for_lines
 from fenceline.api.ownership import expect_state
 from fenceline.api.step_patterns import given, optional_seconds, phrase, then, then_now_or_within, when
-from fenceline.cluster.log_markers import prove_logs
-from fenceline.core.errors import CheckFailed, ClusterError, Timeout, Undecided
-from fenceline.model.event import LoggedLine, Ready, Tick, events_of, is_event
+from fenceline.core.errors import CheckFailed, ClusterError
 from fenceline.scenario.context import ScenarioContext
 from fenceline.scenario.step_requirements import needs
 from fenceline.scenario.timed_assertions import DeadlineMissed
 from fenceline.stacks.base import require_ability
 
 COMMAND, PATTERN = r'"(?P<command>.+)"', r'"(?P<pattern>.+)"'
-_DROPPED = r"\[fenceline: \d+ lines dropped\]"
 
 
 @given(phrase(f"the command {COMMAND} is run on <node>"))
@@ -68,70 +65,25 @@ def _expect_of_command(context: ScenarioContext, seconds: str | None, what: str,
     expect_no_problem(context.since_fault, optional_seconds(seconds), what, problem)
 
 
-def _matching_line(context: ScenarioContext, node: str | None, pattern: str) -> LoggedLine | None:
-    """Return the first line since the cluster was ready that matches ``pattern``, with or without its level."""
-    log, regex = context.run.log, re.compile(pattern)
-    assert log.node_logs is not None  # the run has begun
-    ready_ns = next(event.t_ns for event in log.events() if isinstance(event, Ready))
-    lines = events_of(LoggedLine, log.node_logs.lines.events()) + (
-        log.node_logs.drop_notes() if pattern == _DROPPED else []
-    )
-    recent = (line for line in lines if node in (None, line.node) and line.t_ns >= ready_ns)
-    return next((line for line in recent if any(map(regex.search, _forms(line)))), None)
-
-
-def _require_all_lines(context: ScenarioContext, node: str | None) -> None:
-    """Raise ``Undecided`` if lines were dropped or a log is not read: the absence of a line then proves nothing."""
-    if dropped := _matching_line(context, node, _DROPPED):
-        raise Undecided(f"{dropped.node} logged too much, and not all lines were kept")
-    assert context.run.log.node_logs is not None
-    for name, reason in context.run.log.node_logs.unproven.items():
-        if node in (None, name):
-            raise Undecided(f"the log of {name} may be incomplete, because {reason}")
-
-
-def _forms(line: LoggedLine) -> list[str]:
-    levels = (f"{level}: " for level in (line.level, line.tag) if level)
-    return [f"{line.source}: {level}{line.line}" for level in ("", *levels)]
-
-
-def _wait_for_lines(context: ScenarioContext, node: str | None) -> list[str]:
-    """Wait until the lines written so far have arrived. Return the running nodes whose lines have not."""
-    cluster, now_ns, silent = context.cluster, context.clock.now_ns(), []
-    running = list(filter(cluster.is_running, [node] if node else cluster.topology.nodes))
-    for name in running:
-        silent.append(name)
-        with contextlib.suppress(Timeout):
-            # The node may be booting, and its first sign of life may have been on its way already.
-            within = cluster.boot_deadline
-            first, _ = context.run.log.wait_for(is_event(Tick, name), within, "a sign of life", now_ns)
-            has_caught_up = is_event(Tick, name, logs_behind=False)
-            context.run.log.wait_for(has_caught_up, within, "the rest of the log", first.t_ns + 1)
-            silent.pop()
-    assert context.run.log.node_logs is not None
-    prove_logs(cluster, context.run.log.node_logs, (name for name in running if name not in silent))
-    return silent
-
-
 @then_now_or_within(f"the log of <node> contains {PATTERN}")
 @then_now_or_within(f"a log contains {PATTERN}")
 def log_contains(context: ScenarioContext, pattern: str, node: str | None = None, seconds: str | None = None) -> None:
     name = context.node(node) if node else None
     what = f'a line with "{pattern}" in the log of {name or "any node"}'
-    line = _matching_line(context, name, pattern)
+    line = matching_line(context, name, pattern)
     if line is not None and line.t_ns <= context.moments.last_fault_ns + float(seconds or "inf") * 1e9:
         return  # it came in time, even if this step comes later
     if seconds is None:
-        _wait_for_lines(context, name)
+        wait_for_lines(context, name)
     try:
         expect_no_problem(
             context.since_fault,
             optional_seconds(seconds),
             what,
-            lambda: "" if _matching_line(context, name, pattern) else "there is none",
+            lambda: "" if matching_line(context, name, pattern) else "there is none",
         )
     except DeadlineMissed:
-        _require_all_lines(context, name)
+        require_all_lines(context, name)
         raise
 
 
@@ -140,12 +92,10 @@ def log_contains(context: ScenarioContext, pattern: str, node: str | None = None
 def log_does_not_contain(context: ScenarioContext, pattern: str, node: str | None = None) -> None:
     name = context.node(node) if node else None
     context.settle()
-    silent = _wait_for_lines(context, name)
-    if line := _matching_line(context, name, pattern):
+    silent = wait_for_lines(context, name)
+    if line := matching_line(context, name, pattern):
         raise CheckFailed(f"{line.node} logged: {line.source}: {line.line}")
-    _require_all_lines(context, name)
-    if silent:
-        raise Undecided(f"the agent of {silent[0]} does not report or is behind, so its log may be incomplete")
+    require_all_lines(context, name, silent)
 
 
 @then_now_or_within(

@@ -5,12 +5,12 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import TypeGuard
 
-from fenceline.api.service import expect_earlier_takeover_in_time
+from fenceline.api.service import expect_earlier_takeover_in_time, last_failure_ns
 from fenceline.api.step_patterns import phrase, then
 from fenceline.core.errors import CheckFailed, Undecided
 from fenceline.judge.timeline.history import History
 from fenceline.judge.timeline.records import recovery_point
-from fenceline.model.event import Event, FaultBegin, RegisterResult, is_event
+from fenceline.model.event import Event, FaultBegin, RegisterResult, Reply, is_event
 from fenceline.model.verdict import Harm
 from fenceline.scenario.context import ScenarioContext
 from fenceline.scenario.step_requirements import detects, needs
@@ -66,17 +66,21 @@ def is_promoted(context: ScenarioContext, node: str, seconds: str) -> None:
 @needs("replicas")
 @detects(Harm.NO_RECOVERY)
 def follows(context: ScenarioContext, node: str, seconds: str) -> None:
-    """Assert that a client of the node reads a value that another node has taken since the fault."""
-    name, values = context.node(node), set()
+    """Assert that a client of the node reads a value that another node has taken since the last outage."""
+    name, values, since_fault = context.node(node), set(), context.since_fault
+    # The old primary may take writes for a while after the fault.
+    since_ns = last_failure_ns(context, context.service, float(seconds), Reply)
+    writes = list(filter(_write_through_vip(context), context.run.log.events()))
+    since_ns = max([since_ns, *(write.t_ns for write in writes if write.node != writes[-1].node)])
     is_write = _write_after_fault(context, lambda writer: writer not in (None, name))
     is_read = is_event(RegisterResult, name, service=context.service, action="read", result="ok")
 
     def has_replicated(event: Event) -> bool:
-        if isinstance(event, RegisterResult) and is_write(event):
+        if isinstance(event, RegisterResult) and is_write(event) and event.sent_ns > since_ns:
             values.add(event.value)
         return is_read(event) and event.value in values
 
-    context.since_fault.expect_event(has_replicated, float(seconds), f"{name} to return a new write of another node")
+    since_fault.expect_event(has_replicated, float(seconds), f"{name} to return a new write of another node")
 
 
 @then(phrase("the RPO of <service> was at most <seconds>"))

@@ -27,8 +27,9 @@ _STABLE_S = 1.0
 def all_answered(context: ScenarioContext, service: str, seconds: str) -> None:
     """Assert that all clients get replies, including those behind a router, which may have missed the move of the
     VIP."""
+    since_fault = context.since_fault
     answers(context, service, float(seconds))  # which includes the writes
-    recovery_s = context.since_fault.expect_quiet_period(
+    recovery_s = since_fault.expect_quiet_period(
         lambda since: failed_reply(service, since, ("reply", "reply.routed")),
         float(seconds),
         _STABLE_S + PROBE_TIMEOUT_S,

@@ -223,6 +223,7 @@ def test_begin_event_says_how_the_fault_ends(name, parameters, changes, wanted):
     [
         ("power-of", {"node": "a"}, "no fault 'power-of'; the nearest: .*power-off"),
         ("power-off", {"nod": "a"}, "fault power-off: no parameter nod; there are node"),
+        ("power-off", {}, "fault power-off: give the missing parameter node"),
         ("power-off", {}, "fault power-off: .*node"),
         ("packet-drop", {"network": "a", "percent": 0}, "fault packet-drop: percent: 0.* not above 0 and at most 100"),
         ("packet-drop", {"network": "a", "percent": 100.5}, "percent: 100.5"),

@@ -5,7 +5,9 @@ from __future__ import annotations
 import pytest
 
 from fenceline.judge.pending import PendingItem, detection_s, may_change_pending, pending_changes, pending_items
+from fenceline.judge.timeline.causes import COMMAND
 from fenceline.judge.timeline.history import History
+from fenceline.model.event import DECISION_SOURCE
 from fenceline.model.impact import Impact
 from fenceline.model.load import load_topology, load_with_overrides, parse_topology
 from tests.judge.logs import SAN, VIP, A, B, Log, farm, green, ns, topology
@@ -407,6 +409,23 @@ def test_a_failback_may_follow_the_end_of_a_resynchronisation():
     log = failed_over_and_healed().quorum(22, A, True, A, B)
     log.add(23, "guest", A, "drbd.disk", replication="SyncTarget").add(50, "guest", A, "drbd.disk", disk="UpToDate")
     assert [len(pending_at(log, at)) for at in (45, 52, 65)] == [1, 1, 0]
+
+
+def test_a_hanging_stop_is_waited_for_although_the_service_answers():
+    stop = {"resource": "web-daemon", "action": "stop", "on": A}
+    log = base().good(0, 70, A).add(5, DECISION_SOURCE, A, "operation.begin", **stop)
+    log.add(45, DECISION_SOURCE, A, "operation.end", **stop, result="Timed Out")
+    assert [len(pending_at(log, at)) for at in (4, 40, 46, 65)] == [0, 1, 1, 0]
+
+
+def test_a_failback_may_follow_a_cleanup():
+    log = failed_over_and_healed().quorum(22, A, True, A, B).add(50, "scenario", None, "cleanup")
+    assert [len(pending_at(log, at)) for at in (45, 51, 65)] == [0, 1, 0]
+
+
+def test_a_failback_may_follow_a_command():
+    log = add_fault(failed_over_and_healed().quorum(22, A, True, A, B), 50, COMMAND, A, healed=50.5)
+    assert "a possible failback of web" in dict(pending_at(log, 52))
 
 
 def test_nothing_is_left_to_wait_for_when_the_service_is_back():

@@ -93,6 +93,16 @@ def test_an_outage_that_has_not_begun_to_show_is_waited_for(context, kinds):
     assert any(event.kind == "reply" and event.sender == B for event in context.run.log.events())
 
 
+def test_a_step_waits_for_a_failover_even_if_an_outage_is_expected(context):
+    context.run.log.record("scenario", None, "expect", {"outage": "web", "why": "a mistaken belief"})
+    with answered_client(context, A) as client:
+        client.node = None
+        power_off(context)
+        context.clock.soon(20.0, setattr, client, "node", B)
+        context.settle()
+        assert client.node == B
+
+
 def test_the_wait_ends_at_the_budget(context, kinds):
     budget = context.cluster.topology.services["web"].failover_budget
     with answered_client(context, A) as client:

@@ -518,3 +518,16 @@ def test_a_scheduled_step_moves_no_deadline(context, emit):
     emit("rs-02", "agent.start")
     green(assertions.runs_nowhere, context, "web", "10")
     red(assertions.runs_nowhere, context, "web", "30")
+
+
+def test_a_service_that_came_back_has_not_stayed_unless_a_step_expected_that(context, reply):
+    reply("rs-01")
+    context.clock.sleep(1)
+    context.moments.mark_fault()
+    context.clock.sleep(1)
+    reply("rs-02")
+    context.clock.sleep(1)
+    with keep(context, reply, "rs-01"):
+        red(assertions.stays, context, "web", A, "1", match="web had left rs-01")
+        green(assertions.relocates, context, "web", A, "30")
+        green(assertions.stays, context, "web", A, "1")

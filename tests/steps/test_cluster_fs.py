@@ -113,7 +113,8 @@ def test_written_again(farm):
     write(farm, A)
     red(cluster_fs.written_again, farm, "web", FIRST, "0.1", match="rs-01 to lose another node: not within")
     lose(farm)
-    red(cluster_fs.written_again, farm, "web", FIRST, "0.2", match="web written through rs-01: not within")
+    write(farm, A)  # before the lock manager knows
+    red(cluster_fs.written_again, farm, "web", FIRST, "2", match="web written through rs-01: not within")
     write(farm, B)
     write(farm, A, ok=False)
     red(cluster_fs.written_again, farm, "web", FIRST, "0.2", match="not within")

@@ -8,6 +8,7 @@ from types import SimpleNamespace
 
 import pytest
 
+from fenceline import Scenario, events
 from fenceline.api.step_patterns import check_arguments
 from fenceline.core.errors import ClusterError, FaultError, Undecided
 from fenceline.judge import History, judge
@@ -306,3 +307,13 @@ def test_a_synonym_means_exactly_one_step(kind, text, step, arguments):
 )
 def test_a_misspelt_word_is_named(kind, text, hint):
     assert _misspelling_hint(kind, text, step_definitions()).partition("misspelt: ")[2] == hint
+
+
+def test_a_python_test_gets_the_logged_lines_or_no_answer(context, log_line):
+    context.clock.soon(0.1, log_line, "rs-02", "token lost")
+    assert "token lost" in [each.line for each in Scenario(context).events(events.LoggedLine)]
+    log_line("rs-01", "[fenceline: 7 lines dropped]")
+    with pytest.raises(Undecided, match="not all lines were kept"):
+        Scenario(context).events(events.LoggedLine)
+    with pytest.raises(FaultError, match="a log contains"):
+        Scenario(context).expect_event(events.LoggedLine, within_s=1)

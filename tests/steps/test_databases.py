@@ -64,12 +64,21 @@ def test_a_promotion_may_precede_a_healing_in_the_same_when_steps_but_not_a_faul
 def test_a_replica_follows_when_it_returns_a_new_write_of_another_node(context, operate):
     operate("rs-01", "write", 1, sent_ago=2)
     operate("rs-02", "write", 2)
+    context.clock.sleep(0.001)
     operate("rs-01", "write", 3)
     operate("rs-02", "read", 1)
     operate("rs-02", "read", 2)
     red(databases.follows, context, B, SOON, match="rs-02 to return a new write")
     operate("rs-02", "read", 3)
     green(databases.follows, context, B, "60")
+
+
+def test_a_promoted_replica_follows_no_more(context, operate):
+    operate("rs-01", "write", 1)
+    operate("rs-02", "read", 1)
+    context.clock.sleep(1)
+    operate("rs-02", "write", 2)
+    red(databases.follows, context, B, "5", match="rs-02 to return a new write")
 
 
 def test_rpo_at_most(judged):

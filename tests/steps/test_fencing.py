@@ -2,7 +2,10 @@
 
 from __future__ import annotations
 
+import pytest
+
 from fenceline import Scenario
+from fenceline.model.event import DECISION_SOURCE
 from fenceline.steps import actions, assertions
 from tests.steps.colours import SOON, A, B, fault_was, green, red
 
@@ -185,3 +188,25 @@ def test_a_scheduled_healing_hides_no_earlier_fencing(context, emit):
     emit("rs-01", "power.off", why="fence")
     context.anchors.wait(10)
     red(assertions.nobody_fenced, context)
+
+
+def test_a_fencing_during_a_timed_cut_counts_from_the_cut(context, emit):
+    context.moments.mark_step_start("when")
+    context.clock.sleep(20)
+    emit("rs-01", "power.off", why="fence")
+    context.clock.sleep(10)
+    context.moments.mark_fault()  # the healing
+    red(assertions.is_fenced, context, A, "5", match="not within 5 s")
+    green(assertions.is_fenced, context, A, "25")
+
+
+@pytest.mark.parametrize("result", ["ok", "Timed Out"])
+def test_nobody_is_fenced_waits_for_a_slow_stop(context, emit, result):
+    def log_stop(kind: str, **data: str) -> None:
+        context.run.log.record(DECISION_SOURCE, "rs-01", kind, {"resource": "db", "action": "stop", "on": "one"} | data)
+
+    emit("rs-01", "power.on", seconds_ago=5)
+    log_stop("operation.begin")
+    context.clock.soon(100, lambda: log_stop("operation.end", result=result))
+    context.clock.soon(102, lambda: emit("rs-01", "power.off", why="fence"))
+    (green if result == "ok" else red)(assertions.nobody_fenced, context)

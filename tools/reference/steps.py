@@ -25,11 +25,13 @@ This page lists every step that a scenario can use, by topic. Words in capitals 
 [Faults](faults.md) describes what each fault does, and [Extend Fenceline](../how-to/extend.md) shows how to add a step.
 
 - **Deadlines** ("within N seconds") count from the start of the last fault or heal before the step, so after
-  `is switched on` they include the boot. A scheduled step that runs meanwhile moves no deadline.
+  `is switched on` they include the boot. A scheduled step that runs meanwhile moves no deadline. A fencing or a
+  failover that came before the last fault or heal is timed from the one before it.
   A step that waits prints how long it took. A `When` step that describes a state, such as
   `the replica is 10 blocks behind within 30 seconds`, does not cause that state. It only waits for it.
 - **Without a deadline**, a `Then` step about the nodes first waits until timed faults are over and the cluster has
-  reacted. That can take a monitor interval, so put steps with a short deadline first. After a heal, a reboot or a
+  reacted. That can take a monitor interval, so put steps with a short deadline first. A resource's stop is waited
+  for, up to five minutes. After a heal, a reboot, a command, a cleanup or a
   timed fault, the reaction includes the node's return and the time in which a service could move back, such as
   `preempt_delay`. It does not include a `failure-timeout`, or a fenced node's return before its fault is healed.
 - **Negative assertions**, such as `nobody is fenced` and `was not interrupted`, cover the time since the start of the
@@ -116,7 +118,9 @@ _TOPICS = {
     "`the service` is the one in the first `Given` step. A step without a deadline allows its `failover_budget`. "
     "`answers within` waits until the faults have had their effects, and requires that any outage has ended by the "
     "deadline. `fails over` compares with the owner before the preceding `When` steps, or since their last recovery. "
-    "`stays on` allows a restart on that node; `was not interrupted` does not. A limit on the downtime is checked "
+    "`stays on` also fails if the service has left that node since the last action, unless a `fails over` or "
+    "`relocates` step expected that. "
+    "It allows a restart on that node; `was not interrupted` does not. A limit on the downtime is checked "
     "again after the last step, unless another action follows it.",
     _CLUSTER: "",
     _STATE: "These steps look at the nodes after the cluster has reacted to the faults so far. Without a deadline they "

@@ -47,7 +47,8 @@ def _fencing_of(context: ScenarioContext, node: str | None) -> Callable[[Event],
 def expect_fenced(context: ScenarioContext, node: str | None, within_s: float) -> None:
     """Require that ``node`` is fenced, or else any node, as in a split that either side may win."""
     what, since_ns = f"{node or 'somebody'} fenced", context.moments.fault_step_start_ns
-    context.since_fault.expect_event(_fencing_of(context, node), within_s, what, since_ns)
+    fencing = context.since_fault.expect_event(_fencing_of(context, node), within_s, what, since_ns)
+    context.expect_earlier_event_in_time(fencing, since_ns, within_s, what)
 
 
 def expect_not_fenced(context: ScenarioContext, node: str | None, for_s: float | None) -> None:

@@ -12,6 +12,7 @@ import allure
 from fenceline.api import commands, fencing, interruptions, ownership
 from fenceline.api import service as service_checks
 from fenceline.api.invariants import assert_invariant
+from fenceline.api.logs import all_lines
 from fenceline.api.step_patterns import check_arguments
 from fenceline.chaos.schedule import is_node_phrase, resolve_roles
 from fenceline.core.errors import ClusterError, FaultError, FencelineError
@@ -19,7 +20,7 @@ from fenceline.faults import FAULTS
 from fenceline.faults.parameters import parse_parameters
 from fenceline.guest.ssh import Result
 from fenceline.judge.registry import INVARIANTS
-from fenceline.model.event import E, Event, Expectation, events_of
+from fenceline.model.event import E, Event, Expectation, LoggedLine, events_of
 from fenceline.model.verdict import Harm
 from fenceline.scenario.context import ScenarioContext
 from fenceline.scenario.feature_checks import is_fenceline_step, step_definitions
@@ -128,8 +129,13 @@ class Scenario:
         return self._started().node(self._phrase(role))
 
     def events(self, cls: type[E]) -> list[E]:
-        """Return the run's events so far of a class from `fenceline.events`, in time order."""
-        return sorted(events_of(cls, self._started().run.log.complete_events()), key=lambda event: event.t_ns)
+        """Return the run's events so far of a class from `fenceline.events`, in time order.
+
+        Log lines are returned only for `LoggedLine`. If some may be missing, the verdict is UNKNOWN.
+        """
+        context = self._started()
+        events = all_lines(context) if cls is LoggedLine else context.run.log.complete_events()
+        return sorted(events_of(cls, events), key=lambda event: event.t_ns)
 
     # -- actions --
 
@@ -296,6 +302,8 @@ class Scenario:
         def is_wanted(event: Event) -> bool:
             return isinstance(event, cls) and where(event)
 
+        if cls is LoggedLine:
+            raise FaultError("to wait for a line, use step('Then a log contains \"TEXT\" within N seconds')")
         what, since_ns = f"the event {cls.__name__}", self._context.moments.fault_step_start_ns
         return cast(E, self._context.since_fault.expect_event(is_wanted, within_s, what, since_ns))
 

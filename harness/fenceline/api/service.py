@@ -14,7 +14,6 @@ from fenceline.model.event import (
     Address,
     Event,
     FaultBegin,
-    FaultHealed,
     PoweredOff,
     PoweredOn,
     Request,
@@ -89,23 +88,15 @@ def relocates(context: ScenarioContext, service: str, node: str, within_s: float
 def expect_earlier_takeover_in_time(
     context: ScenarioContext, service: str, is_new_owner: Callable[[str | None], bool], within_s: float
 ) -> None:
-    """If the service moved before the last action, count from the action before the move.
-
-    Otherwise any later action, even a harmless command, would give the cluster more time.
-    """
+    """If the service moved before the last action, count from the action before the move."""
     start_ns, events, owner = (
         context.moments.round_start_ns,
         context.run.log.events(),
         _responders(context, service),
     )
     moved = next((reply for reply in filter(good_reply(service, start_ns), events) if is_new_owner(owner(reply))), None)
-    if moved is None or moved.t_ns >= context.moments.last_fault_ns:
-        return
-    actions_ns = (event.t_ns for event in events if isinstance(event, FaultBegin | FaultHealed))
-    action_ns = max((ns for ns in actions_ns if start_ns <= ns <= moved.t_ns), default=start_ns)
-    context.assertions_from(action_ns).expect_in_time(
-        lambda _: moved.t_ns, within_s, f"{service} answered by {owner(moved)}"
-    )
+    if moved:
+        context.expect_earlier_event_in_time(moved, start_ns, within_s, f"{service} answered by {owner(moved)}")
 
 
 def _was_serving(context: ScenarioContext, service: str, node: str) -> bool:
@@ -137,6 +128,7 @@ def expect_return(
         within,
         f"{what}, with steady reads and writes",
     )
+    context.moments.arrivals_ns[service] = reply.t_ns
     return reply
 
 
@@ -222,6 +214,18 @@ def outage_at_most(context: ScenarioContext, service: str, limit_s: float) -> No
     check([context.judge.worst_incident(service, limit_s)])
     # A late failback adds to the same incident, whose downtime the verdict shows.
     context.check_again_at_end(lambda: check(context.judge.incidents(service)))
+
+
+def expect_not_left(context: ScenarioContext, service: str, node: str) -> None:
+    """If ``node`` served at the last action or the last expected move, assert that no other node has answered since."""
+    since_ns = max(context.moments.fault_step_start_ns, context.moments.arrivals_ns.get(service, 0))
+    is_good, responder = good_reply(service, since_ns), _responders(context, service)
+    earlier = (event for event in reversed(context.run.log.events()) if event.t_ns <= since_ns)
+    last = next(filter(good_reply(service, -1), earlier), None)
+    if last and responder(last) == node and context.cluster.topology.services[service].active == "one":
+        context.assertions_from(context.moments.fault_step_start_ns).expect_no_event(
+            lambda event: is_good(event) and responder(event) not in (None, node), 0.0, f"{service} had left {node}"
+        )
 
 
 def only_answered_by(context: ScenarioContext, service: str, name: str, seconds: float, noun: str) -> None:

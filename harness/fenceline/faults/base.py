@@ -9,7 +9,7 @@ from __future__ import annotations
 import itertools
 import sys
 from collections.abc import Callable
-from dataclasses import asdict, dataclass, fields
+from dataclasses import MISSING, asdict, dataclass, fields
 from typing import TYPE_CHECKING, Any, ClassVar, Protocol, cast
 
 from fenceline.core.errors import ClusterError, CommandIgnored, FaultError, FencelineError, MachineError, Timeout
@@ -225,6 +225,9 @@ def make_fault(name: str, **parameters: Any) -> Fault:
     unknown = sorted(set(parameters) - set(known))
     if unknown:
         raise FaultError(f"fault {name}: no parameter {', '.join(unknown)}; there are {', '.join(known)}")
+    required = (field.name for field in fields(cls) if field.default is field.default_factory is MISSING)
+    if missing := [parameter for parameter in required if parameter not in parameters]:
+        raise FaultError(f"fault {name}: give the missing parameter {', '.join(missing)}")
     try:
         return cls(**parse_parameters(cls, parameters))
     except (TypeError, ValueError) as error:

@@ -34,6 +34,7 @@ from fenceline.judge.timeline.requests import availability_requests, is_lost
 from fenceline.judge.timeline.resources import serves_clients, vip_key
 from fenceline.model.event import (
     AgentStart,
+    Cleanup,
     DrbdDisk,
     Event,
     Expectation,
@@ -70,6 +71,8 @@ _NEXT_STEP_NS = SECOND
 _FIRST_ACTION_S = 2.0
 #: The time from a guest's first instruction until its cluster stack runs. It is longer on a busy host.
 _BOOT_S = 20.0
+#: How long a step waits for a change that has no known time limit, such as a stop whose end was never logged.
+LONGEST_CHANGE_NS = 300 * SECOND
 #: The events that may open or close a pending item, apart from successful replies to clients.
 _RELEVANT_KINDS = (
     *("power.", "bmc.", "scsi.key", "agent.start", "fault.healed"),
@@ -81,13 +84,15 @@ _RELEVANT_KINDS = (
 class PendingItem:
     """Something that is worth waiting for until ``due_ns``, or until ``service`` answers.
 
-    ``timed_from_ns`` is the start of the time limit, if an invariant judges the item by one.
+    ``timed_from_ns`` is the start of the time limit, if an invariant judges the item by one. ``ended_by`` is a
+    further kind of event that may end the wait.
     """
 
     description: str
     due_ns: int
     service: str | None = None
     timed_from_ns: int | None = None
+    ended_by: str | None = None
 
 
 def pending_items(history: History, now_ns: int) -> list[PendingItem]:
@@ -95,6 +100,7 @@ def pending_items(history: History, now_ns: int) -> list[PendingItem]:
     finders = (
         *(_timed_faults, _unnoticed_faults, _fence_loop, _unfenced_takeovers, _restarted_directors),
         *(_unanswered_services, _open_outages, _remote_connections, _open_checks, _returning_members, _failbacks),
+        _stops_before_an_outage,
     )
     items = (item for find in finders for item in find(history))
     items = (_with_host_delay(history, item, now_ns) for item in items)
@@ -133,7 +139,7 @@ def pending_interruptions(history: History, now_ns: int, until_ns: int) -> list[
 
 def pending_changes(history: History, now_ns: int, until_ns: int) -> list[PendingItem]:
     """Like ``pending_interruptions``, and also the failovers and failbacks that may change a state by ``until_ns``."""
-    finders = _unanswered_services, _open_outages, _returning_members, _failbacks
+    finders = _unanswered_services, _open_outages, _open_stops, _returning_members, _failbacks
     last_ns = until_ns - _NEXT_STEP_NS
     items = (replace(item, due_ns=min(item.due_ns, last_ns)) for find in finders for item in find(history))
     return [*pending_interruptions(history, now_ns, until_ns), *(item for item in items if item.due_ns > now_ns)]
@@ -142,7 +148,7 @@ def pending_changes(history: History, now_ns: int, until_ns: int) -> list[Pendin
 def may_change_pending(event: Event, items: Collection[PendingItem]) -> bool:
     """Return whether ``event`` may have closed one of ``items`` or opened another."""
     if not isinstance(event, Request):
-        return event.kind.startswith(_RELEVANT_KINDS)
+        return event.kind.startswith(_RELEVANT_KINDS) or any(item.ended_by == event.kind for item in items)
     return event.ok and any(item.service == event.service for item in items)
 
 
@@ -247,6 +253,22 @@ def _requested_fencings(history: History) -> Iterator[PendingItem]:
             yield PendingItem(f"the fencing of {node}", request.t_ns + to_ns(history.topology.fencing.timeout))
 
 
+def _open_stops(history: History) -> Iterator[PendingItem]:
+    """Yield the stops that have not ended, or have just failed: either may yet get a node fenced."""
+    operations = (event for event in history.decisions if event.kind.startswith("operation.") and event.on)
+    for last in {(event.on, event.resource): event for event in operations}.values():
+        node, is_open = str(last.node), last.action == "stop" and not last.result.lower().startswith("ok")
+        if is_open and history.ran_throughout(node, Span(last.t_ns, history.log_end_ns)):
+            wait_ns = _fencing_visible_ns(history, node) if last.result else LONGEST_CHANGE_NS
+            yield PendingItem(f"the stop of {last.resource} on {node}", last.t_ns + wait_ns, ended_by="operation.end")
+
+
+def _stops_before_an_outage(history: History) -> Iterator[PendingItem]:
+    """Yield the open stops while some service still answers. Its outage would otherwise be put down to the healing."""
+    if any(all(incident.end_ns for incident in incidents(history, name)) for name in history.topology.services):
+        yield from _open_stops(history)
+
+
 def _open_checks(history: History) -> Iterator[PendingItem]:
     """Yield what invariants are waiting for: the fencing of a lost node, a failback, or an announcement."""
 
@@ -325,10 +347,10 @@ def _taken_out(topology: Topology, impact: Impact) -> frozenset[str]:
 def _failbacks(history: History) -> Iterator[PendingItem]:
     """Yield the services that have left their first node, and that the latest repair may bring back, wanted or not."""
     topology, now_ns = history.topology, history.log_end_ns
-    records = (record for _, record in _injected_faults(history) if record.begin.fault != COMMAND)
-    healed_ns = [ns for record in records if (ns := _repaired_ns(history, record))]
+    healed_ns = [ns for _, record in _injected_faults(history) if (ns := _repaired_ns(history, record))]
     # The recovery ends with a cleanup, which has the effect of an expired failure-timeout, however long that is.
     healed_ns += [recovery.t_ns for recovery in history.of(Recovery) if not recovery.skipped]
+    healed_ns += [cleanup.t_ns for cleanup in history.of(Cleanup)]
     for name, service in topology.services.items() if healed_ns else ():
         has_moved = owner_at(history, name, now_ns) != owner_at(history, name, history.ready_ns)
         if service.active == "one" and has_moved and (seconds := topology.stack.placement_s(topology, name)):

@@ -913,6 +913,11 @@ class CommandRun(NodeEvent):
     status: int
 
 
+@event_type("cleanup", source="scenario")
+class Cleanup(Event):
+    """A step has cleaned up the cluster's failed actions."""
+
+
 @event_type("expect", source="scenario")
 class Expectation(Event):
     """The scenario expects a violation of ``invariant`` (or allows it, unless ``always``), or an ``outage``."""

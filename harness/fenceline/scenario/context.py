@@ -12,12 +12,12 @@ from fenceline.cluster.cluster import Cluster
 from fenceline.core.clock import Clock
 from fenceline.core.errors import CheckFailed, ClusterError, ClusterSilent, FaultError, FencelineError, Timeout
 from fenceline.judge.invariants.cluster_answers import status_timeout_s
-from fenceline.judge.pending import pending_changes, pending_interruptions
+from fenceline.judge.pending import LONGEST_CHANGE_NS, pending_changes, pending_interruptions
 from fenceline.machines.protocol import ForksMachines
-from fenceline.model.event import AWAITED, Event, FaultBegin, FaultUnconfirmed, Ready, Recovery, events_of
+from fenceline.model.event import AWAITED, Event, FaultBegin, FaultHealed, FaultUnconfirmed, Ready, Recovery, events_of
 from fenceline.model.load import load_with_overrides, stable_name
 from fenceline.model.topology import Topology
-from fenceline.model.verdict import Judgement
+from fenceline.model.verdict import Harm, Judgement
 from fenceline.provision.on_demand import provisioned
 from fenceline.scenario.anchors import Anchors
 from fenceline.scenario.ending import heal_and_recover, reason_to_skip_recovery, settle, wait_while_pending
@@ -251,6 +251,7 @@ class ScenarioContext:
             for check in self._final_checks.get(self.moments.last_fault_ns, ()):
                 check()
         except CheckFailed as failure:
+            self.steps.end("the downtime limit, checked again after the last step", failure, Harm.DOWNTIME)
             self.record_error(failure)
             return failure
         return None
@@ -343,6 +344,16 @@ class ScenarioContext:
         # Not ``self.cluster``, which raises: some assertions only read the log.
         return TimedAssertions(self.run.log, cast(Cluster, self._cluster), begin_ns)
 
+    def expect_earlier_event_in_time(self, event: Event, start_ns: int, within_s: float, what: str) -> None:
+        """If ``event`` preceded the last action, count from the action before it, but not from before ``start_ns``.
+
+        Otherwise any later action, even a harmless command, would give the cluster more time.
+        """
+        if event.t_ns < self.moments.last_fault_ns:
+            actions_ns = (each.t_ns for each in self.run.log.events() if isinstance(each, FaultBegin | FaultHealed))
+            action_ns = max((ns for ns in actions_ns if start_ns <= ns <= event.t_ns), default=start_ns)
+            self.assertions_from(action_ns).expect_in_time(lambda _: event.t_ns, within_s, what)
+
     def await_event(self, predicate: Callable[[Event], bool], within: float, what: str) -> float:
         """Wait for an event that the scenario needs before it can continue, and return the seconds waited.
 
@@ -374,7 +385,11 @@ class ScenarioContext:
 
         Call this before a check without a deadline, which would otherwise see the cluster as it was before the faults.
         """
-        settle(self.run.log, self.cluster.topology, self.cluster.progress)
+        log, topology = self.run.log, self.cluster.topology
+        settle(log, topology, self.cluster.progress)
+        # No invariant needs these changes, but they may alter what the check sees.
+        find_changes = partial(pending_changes, until_ns=self.clock.now_ns() + LONGEST_CHANGE_NS)
+        wait_while_pending(log, topology, self.progress, find_changes, lambda: None)
         if self.anchors.wait_for_due():
             self.settle()
 

@@ -138,7 +138,9 @@ def wait_while_pending(
     waited_for: set[str] = set()
     while True:
         scan_start_s = log.clock.now()
-        pending = find_pending(History(log.complete_events(), topology), log.clock.now_ns())
+        # The cluster fails over whether or not the scenario expects an outage.
+        events = (event for event in log.complete_events() if not isinstance(event, Expectation))
+        pending = find_pending(History(events, topology), log.clock.now_ns())
         if not pending:
             return
         for what in sorted({item.description for item in pending} - waited_for):

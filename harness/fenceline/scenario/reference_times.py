@@ -15,6 +15,8 @@ class ReferenceTimes:
         self._log = log
         self._kind, self._awaited_ns = "", 0
         self._step_ns = self._when_steps_start_ns = self._last_fault_ns = self._fault_step_start_ns = 0
+        #: {service: when it last arrived at a node, as a step had expected}
+        self.arrivals_ns: dict[str, int] = {}
 
     def mark_step_start(self, kind: str) -> None:
         """Note the start of a step of ``kind``: given, when or then."""

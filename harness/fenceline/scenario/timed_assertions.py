@@ -154,7 +154,8 @@ class TimedAssertions:
     ) -> float:
         """Assert that a period of ``quiet`` seconds without a matching event starts within ``within`` seconds.
 
-        ``predicate`` makes the event predicate from the start of the period, in nanoseconds.
+        ``predicate`` makes the event predicate from the start of the period, in nanoseconds. A quiet period
+        before a matching event that has occurred already does not count.
 
         Returns:
             The seconds from ``begin_ns`` to the start of the period.

@@ -300,7 +300,7 @@ class SessionStack(ABC):
 
     def standby(self, node: str, on: bool) -> None:
         """Raise ``ClusterError``: most stacks have no standby mode."""
-        raise ClusterError(f"the {self.name} stack offers no standby")
+        raise ClusterError(f"the {self.topology.stack.kind} stack offers no standby")
 
     def epoch(self) -> int | None:
         """Return None: most stacks do not count configuration changes."""

@@ -66,8 +66,9 @@ def _outage(history: History, name: str, down: Downtime) -> Outage:
     """Return ``down`` with its owners and phases."""
     service, start_ns, end_ns = history.topology.services[name], down.span.start_ns, down.span.end_ns
     begin, end = Edge(start_ns - down.begin_error_ns, start_ns), Edge(end_ns - down.end_error_ns, end_ns)
-    # A reply may arrive at the very moment when its director loses power.
-    old_owner = _owner(history, service, down.before, start_ns, down.before.sent_ns if down.before else start_ns)
+    # A reply may arrive at the very moment when its director loses power or gives up the address.
+    sent_ns = down.before.sent_ns if down.before else start_ns
+    old_owner = _owner(history, service, down.before, start_ns, sent_ns, sent_ns - SECOND // 10)
     new_owner = _owner(history, service, down.until, end_ns)
     error_s = (begin.error_ns + end.error_ns) / SECOND
     phases = (
