@@ -145,7 +145,22 @@ def test_an_ordinary_user_provisions_a_director():
 def test_a_cluster_is_reused_in_real_time():
     write_test("web-ipv6", """fenceline.step('When "web" is moved to the standby')""", "fenceline.expect_failover()")
     assert "2 passed" in run(*PYTEST, shutil.copy("test_own.py", "test_second.py"), "--driver=uml")
-    assert json.loads(Path("reports/runs/latest/run.json").read_text())["reused"]
+    assert json.loads(max(Path("reports/runs").glob("2*/run.json")).read_text())["reused"]
+
+
+def test_a_soak_test_reuses_its_cluster():
+    run(
+        FENCELINE,
+        "chaos",
+        "run",
+        "haproxy-keepalived",
+        "--keep",
+        "--seed=1",
+        "--length=15s",
+        "--for=45s",
+        "--driver=virtual",
+    )
+    assert any(json.loads(path.read_text())["reused"] for path in Path("reports").rglob("run.json"))
 
 
 def test_a_snapshot_is_restored_in_real_time():

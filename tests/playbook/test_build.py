@@ -12,7 +12,7 @@ import pytest
 
 from fenceline.chaos.schedule import ScheduleError, parse_schedule, topology_of
 from fenceline.cli import main
-from fenceline.core.errors import HostError
+from fenceline.core.errors import FencelineError, HostError
 from fenceline.core.places import cache_dir
 from fenceline.core.trust import ALLOW_EXECUTABLE
 from fenceline.host import rootless
@@ -21,7 +21,7 @@ from fenceline.model.provision_cache import RESULT, ProvisionResult, read_result
 from fenceline.playbook import runner
 from fenceline.playbook.inventory import inventory, script_environment
 from fenceline.provision import on_demand
-from fenceline.provision.cached_disks import seed_stock_boot
+from fenceline.provision.cached_disks import cached_result, seed_stock_boot
 
 NGINX = {"kind": "resource", "agent": "systemd:nginx", "port": 80, "process": "nginx", "probe": {"http": "/"}}
 DESCRIPTION = {
@@ -292,3 +292,11 @@ def test_an_ignored_failure_is_not_the_message():
         "TASK [a] **\nfatal: [n1]: FAILED! => x\n...ignoring\nTASK [b] **\nfatal: [n1]: FAILED! => y\n\nPLAY RECAP *\n"
     )
     assert runner.failure_text(output) == "TASK [b] **\nfatal: [n1]: FAILED! => y"
+
+
+def test_disks_that_were_pruned_meanwhile_are_reported(project):
+    cache(project)
+    topology = load(project)
+    shutil.rmtree(topology.provision.folder)
+    with pytest.raises(FencelineError, match="not in the cache: run `fenceline provision`"):
+        cached_result(topology)

@@ -121,3 +121,5 @@ sentinel-short-timeout:
   names: ["down-after-milliseconds fenceline 1000"]
 sentinel-two-masters:
   names: ["min-replicas-to-write 0"]
+sentinel-high-quorum:
+  names: ["the quorum of 3"]
