@@ -729,6 +729,8 @@ def _conclude(item: pytest.Item, error: BaseException | None) -> None:
     Raises:
         InvariantViolated, NotJudged: If the run did not pass, unless ``error`` fails the test already.
     """
+    from fenceline.scenario.step_log import SKIPS
+
     context = item.stash[_CONTEXT]
     try:
         judgement = context.finish(error)
@@ -744,7 +746,7 @@ def _conclude(item: pytest.Item, error: BaseException | None) -> None:
     except Exception as failure:  # a reporting error must hide neither the verdict nor the step's error
         reraise_interrupt(failure)
         context.pool.progress.notice(f"the result could not be reported: {failure!r}")
-    is_skipped = isinstance(error, pytest.skip.Exception | pytest.xfail.Exception)
+    is_skipped = isinstance(error, SKIPS)
     if error is not None and not (is_skipped and judgement.verdict in (Verdict.FAIL, Verdict.BROKEN)):
         return
     if context.sweep_range is not None and context.run.info.point_ns is None:

@@ -38,6 +38,10 @@ CASES = {
         "with contextlib.suppress(AssertionError): fenceline.expect_fenced(within_s=1)\n    pytest.skip()",
         "FAIL",
     ),
+    "fails_and_skips_like_unittest": (
+        "with contextlib.suppress(AssertionError): fenceline.expect_fenced(within_s=1)\n    raise unittest.SkipTest",
+        "FAIL",
+    ),
     "trips_fenceline": (
         "fenceline._context.run.log.node_logs = None; fenceline.step('Then a log contains \"x\"')",
         "BROKEN",

@@ -418,6 +418,11 @@ def test_a_hanging_stop_is_waited_for_although_the_service_answers():
     assert [len(pending_at(log, at)) for at in (4, 40, 46, 65)] == [0, 1, 1, 0]
 
 
+def test_the_loss_of_a_real_server_gets_time_to_show():
+    log = add_fault(Log(load_topology("lvs-keepalived")).ready(1), 5, "power-off", "www1", lost=["www1"])
+    assert [len(pending_at(log, at)) for at in (6, 7)] == [1, 0]
+
+
 def test_a_failback_may_follow_a_cleanup():
     log = failed_over_and_healed().quorum(22, A, True, A, B).add(50, "scenario", None, "cleanup")
     assert [len(pending_at(log, at)) for at in (45, 51, 65)] == [0, 1, 0]

@@ -6,6 +6,7 @@ import hashlib
 
 import pytest
 
+from fenceline import Scenario
 from fenceline.core.errors import ClusterError, ClusterSilent, FaultError, Undecided
 from fenceline.machines.protocol import Power
 from fenceline.model.load import load_topology, load_with_overrides
@@ -14,6 +15,7 @@ from fenceline.scenario.timed_assertions import DeadlineMissed
 from fenceline.stacks.state import MemberState
 from fenceline.steps import assertions, directors
 from tests.fakes import make_cluster, make_context
+from tests.judge.logs import Log
 from tests.steps.colours import SOON, A, B, fault_was, green, keep, red
 
 
@@ -531,3 +533,10 @@ def test_a_service_that_came_back_has_not_stayed_unless_a_step_expected_that(con
         red(assertions.stays, context, "web", A, "1", match="web had left rs-01")
         green(assertions.relocates, context, "web", A, "30")
         green(assertions.stays, context, "web", A, "1")
+
+
+@pytest.mark.parametrize("policy", ["ignore", "freeze"])
+def test_quorum_cannot_be_asserted_where_services_may_run_without_it(judged, policy):
+    topology = load_with_overrides("web-iscsi", (), {"stack": {"quorum": {"without_quorum": policy}}}, "the test")
+    with pytest.raises(FaultError, match="offers no stop without quorum"):
+        Scenario(judged(Log(topology))).expect_invariant("no service without quorum")

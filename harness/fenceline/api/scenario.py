@@ -290,6 +290,7 @@ class Scenario:
     def expect_invariant(self, name: str) -> None:
         """Expect that an invariant holds so far. If there was nothing for it to check, the run is UNKNOWN."""
         check_arguments(self._context, {"invariant": name})
+        _require(self._context, INVARIANTS[name].needs)
         assert_invariant(self._context, name, may_be_vacuous=INVARIANTS[name].may_be_vacuous)
 
     @_step("then")

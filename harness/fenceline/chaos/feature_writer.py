@@ -15,6 +15,7 @@ from fenceline.faults import FAULTS, duration_of, make_fault
 from fenceline.faults.claims import OneShot
 from fenceline.judge.registry import INVARIANTS
 from fenceline.model.topology import Topology
+from fenceline.stacks.capabilities import capabilities_of
 
 
 @dataclass(frozen=True)
@@ -57,7 +58,7 @@ def feature_text(failure: FailingSchedule, topology: Topology, notes: Iterable[s
     for line in _when_steps(schedule, writer):
         lines.append(f"    {keyword} {line}")
         keyword = "And"
-    lines.append(f"    Then {_then_step(failure.invariant)}")
+    lines.append(f"    Then {_then_step(failure.invariant, topology)}")
     return "\n".join(lines) + "\n"
 
 
@@ -66,12 +67,12 @@ def _title(schedule: Schedule, writer: StepWriter, invariant: str) -> str:
     return f"{fault_names}: {invariant} is violated"
 
 
-def _then_step(invariant: str) -> str:
+def _then_step(invariant: str, topology: Topology) -> str:
     """Return the ``Then`` step for ``invariant``. Any step would do, because every invariant is always checked."""
     definition = INVARIANTS.get(invariant)
     return (
         definition.step_text
-        if definition is not None and definition.step_text
+        if definition is not None and definition.step_text and capabilities_of(topology).issuperset(definition.needs)
         else "the cluster has recovered within 300 seconds"
     )
 

@@ -217,6 +217,7 @@ def _recent_faults(history: History) -> Iterator[PendingItem]:
     """Yield the faults that are too recent for their effects to show: a lost node is not yet detected or fenced."""
     topology = history.topology
     faults = _injected_faults(history)
+    real_servers = {server for service in topology.services.values() for server in service.real_servers}
     for injected_ns, record in faults:
         # Links that several faults have cut, such as two heartbeat networks, may split the cluster only together.
         earlier = (other.impact for _, other in faults if other.span.holds_at(injected_ns))
@@ -228,7 +229,7 @@ def _recent_faults(history: History) -> Iterator[PendingItem]:
         waits_ns = [_fencing_visible_ns(history, node) for node in topology.service_nodes if node in victims - fenced]
         if impact.left or impact.ineligible or impact.ineligible_for:
             waits_ns.append(to_ns(detection_s(topology)))
-        if waits_ns or impact.disturbed or impact.stopped:
+        if waits_ns or impact.disturbed | impact.stopped or impact.unavailable & real_servers:
             due_ns = injected_ns + max([VISIBLE_AFTER_NS, *waits_ns])
             yield PendingItem(f"{record.title}, which may not have shown yet", due_ns)
 

@@ -43,6 +43,7 @@ class Obstacle(NamedTuple):
 
     lack: Lack
     text: str
+    rival: str | None = None  # the service that needs the only eligible node
 
 
 def exemption_reason(topology: Topology, service: str, impact: Impact, *, stays_in_place: bool = False) -> str | None:
@@ -115,10 +116,10 @@ def _obstacle_in(
     for other in (other for other in settings.apart_from if other not in impact.stopped):
         if len(eligible) == 1 and eligible == _eligible_nodes(topology, other, impact, partition):
             text = f"only {min(eligible)} is left, and is needed for {other}, which must run on a different node"
-            return Obstacle(Lack.NODE, text)
+            return Obstacle(Lack.NODE, text, other)
     for other in (*settings.after, *settings.colocated_with):
         if obstacle := find_obstacle(topology, other, impact, stays_in_place, quorate):
-            return Obstacle(obstacle.lack, f"it needs {other}, and {obstacle.text}")
+            return Obstacle(obstacle.lack, f"it needs {other}, and {obstacle.text}", obstacle.rival)
     return None
 
 

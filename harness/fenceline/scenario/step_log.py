@@ -5,6 +5,7 @@ from __future__ import annotations
 import contextlib
 import sysconfig
 import traceback
+import unittest
 from collections.abc import Iterator
 from pathlib import Path
 from types import FrameType
@@ -17,8 +18,10 @@ from fenceline.model.event import Step
 from fenceline.model.verdict import Harm
 from fenceline.scenario.anchors import IS_ANCHORED
 
+#: pytest exits with status 0 after a test that raised one of these.
+SKIPS = pytest.skip.Exception, pytest.xfail.Exception, unittest.SkipTest
 #: These end a scenario without a failure of the cluster or of the harness.
-UNDECIDED_ERRORS = Undecided, pytest.skip.Exception, pytest.xfail.Exception
+UNDECIDED_ERRORS = Undecided, *SKIPS
 _LIBRARY_FOLDERS = tuple(sysconfig.get_path(name) for name in ("stdlib", "purelib", "platlib"))
 
 

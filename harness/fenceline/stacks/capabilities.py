@@ -6,6 +6,7 @@ starts.
 - ``DC``: the members elect one node that decides for all.
 - ``move``, ``ban``, ``standby``, ``node maintenance``: an administrator has these commands.
 - ``quorum``, ``fencing``, ``quorum device``, ``PDU``: the cluster has these.
+- ``stop without quorum``: a node without quorum must stop its services, so its policy is not ignore or freeze.
 - ``fencing by hand``: an administrator can confirm that a node is off.
 - ``fail counts``: the cluster counts the failures of each resource.
 - ``restart``: a service that dies is restarted on the same node.
@@ -94,6 +95,8 @@ def capabilities_of(topology: Topology) -> frozenset[str]:
         for kind in DAEMON_KINDS.values()
     ):
         names.add("restart")
+    if "quorum" in names and topology.stack.quorum.without_quorum not in ("ignore", "freeze"):
+        names.add("stop without quorum")
     if topology.stack.has_leader:
         names.add("DC")
     if topology.fencing.method != "none":

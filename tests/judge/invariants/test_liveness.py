@@ -13,6 +13,7 @@ from fenceline.model.impact import Impact
 from fenceline.model.load import load_topology, parse_topology
 from fenceline.model.survivability import exemption_reason, legitimate_victims
 from fenceline.model.verdict import Verdict
+from tests.corpus import runs
 from tests.judge.invariants.liveness_helpers import base, cut, outage
 from tests.judge.logs import SAN, A, B, C, Log, farm, topology
 
@@ -902,3 +903,8 @@ def test_keepalived_needs_the_standby_while_its_application_is_dead(name):
     directors = load_topology("haproxy-keepalived")
     faults = make_fault(name, node="lb1", service="web"), make_fault("power-off", node="lb2")
     assert exemption_reason(directors, "web", faults[0].impact(directors) | faults[1].impact(directors))
+
+
+@pytest.mark.parametrize("name", ["maintenance-of-the-standby", "both-apart-services-are-down"])
+def test_an_obstacle_that_was_none_exempts_nothing(name):
+    assert "failover budget: FAIL" in runs.judged(runs.RUNS / f"cases/{name}.json.xz")

@@ -494,12 +494,13 @@ def _cluster_wide_faults(
         expected_outage,
     )
     members = topology.cluster_nodes
+    quorum_check = ("Then no service ran without quorum",) if "stop without quorum" in capabilities else ()
     if len(members) > 1:
         alone, *others = members
         # If the stack uses quorum, that decides whether the lone node may serve. In any other stack it must serve.
         then: tuple[str, ...] = (f'Then "{name}" answers within {recovery_s} seconds',)
         if "quorum" in capabilities:
-            then = (f"When {_ALONE_S} seconds pass", "Then no service ran without quorum")
+            then = (f"When {_ALONE_S} seconds pass", *quorum_check)
         elif not serves_clients(topology.services[name]):
             then = (f"When {_ALONE_S} seconds pass",)
         yield Scenario(
@@ -523,7 +524,7 @@ def _cluster_wide_faults(
             (
                 *(f"When the power of node {node} is cut" for node in lost),
                 f"When {math.ceil(topology.stack.notice_s + budget)} seconds pass",
-                "Then no service ran without quorum",
+                *quorum_check,
             ),
             (f'an outage of "{name}" is expected: most nodes have no power',),
         )

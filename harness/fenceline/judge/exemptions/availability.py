@@ -17,6 +17,7 @@ from fenceline.judge.timeline.outages import service_outages
 from fenceline.judge.timeline.ownership import interruptions_during
 from fenceline.judge.timeline.phases import detection_ns
 from fenceline.judge.timeline.resource_actions import resource_actions, resource_names
+from fenceline.judge.timeline.resources import resource_keys
 from fenceline.model.event import ConsideredFenced, PoweredOff, Unclean
 from fenceline.model.survivability import (
     Lack,
@@ -41,7 +42,8 @@ CANNOT_FENCE = Exemption(
 UNMANAGED = Exemption(
     "unmanaged",
     "The cluster need not recover or stop an unmanaged service, or fence a node in maintenance mode.",
-    "The fault that made the service unmanaged was confirmed in the cluster's status.",
+    "The fault that made the service unmanaged was confirmed in the cluster's status. A node's maintenance counts "
+    "only if the service ran there, or a fault has hit its replica there.",
 )
 _OBSTACLES = {
     Lack.QUORUM: NO_QUORUM,
@@ -50,6 +52,7 @@ _OBSTACLES = {
         "no eligible node",
         "A service may be down while no node of its failover domain can run it.",
         "Each node is off, is no quorate member, has a stale replica, or is made ineligible by a confirmed fault. "
+        "A service that is `apart_from` this one counts only while it runs. "
         "The time that the cluster took to detect the failure and to fence the node is not exempt.",
     ),
     Lack.STORAGE_HOST: Exemption(
@@ -96,18 +99,42 @@ def outage_exemptions(history: History, outage: Outage) -> list[ExemptionUse]:
     topology, name, span, owner = history.topology, outage.service, history.span_of(outage), outage.owner_before
     nodes = topology.preferred_nodes(name) if owner is None or spans_nodes(topology, name) else [owner]
     has_stopped, was_affected, uses = bool(interruptions_during(history, name, span)), False, []
+    to_recover = {owner} if owner else set(nodes)
     for situation in situations(history, span):
+        to_recover |= _damaged_nodes(history, name, situation) & set(nodes)
         damage = situation.predicted.damage
         victims = legitimate_victims(topology, damage)
         was_affected = was_affected or any(affects_service(topology, name, node, damage, victims) for node in nodes)
-        obstacle = obstacle_in(history, name, situation, stays_in_place=not (was_affected or has_stopped))
-        if not obstacle and was_affected and any(situation.impact.is_unmanaged(name, node) for node in nodes):
+        obstacle = _observed_obstacle(history, name, situation, stays_in_place=not (was_affected or has_stopped))
+        if not obstacle and was_affected and any(situation.impact.is_unmanaged(name, node) for node in to_recover):
             obstacle = UNMANAGED.over(
                 history, situation.span, _with_faults("it was unmanaged", situation), service=name
             )
         uses += _after_reaction(history, outage, situation, _once_needed(history, situation, obstacle))
     refuted = _refuted(history, outage, uses)
     return [use for use in uses if use not in refuted]
+
+
+def _damaged_nodes(history: History, service: str, situation: Situation) -> set[str]:
+    """Return the nodes on which a fault other than maintenance has hit ``service``."""
+    return {
+        node
+        for record in situation.predicted.faults
+        for node in record.begin.targets
+        if not record.impact.unmanaged_on and affects_service(history.topology, service, node, record.impact)
+    }
+
+
+def _observed_obstacle(
+    history: History, service: str, situation: Situation, stays_in_place: bool
+) -> list[ExemptionUse]:
+    """Like ``obstacle_in``, but another service needs the last node only while it has a resource."""
+    topology, uses = history.topology, obstacle_in(history, service, situation, stays_in_place)
+    obstacle = find_obstacle(topology, service, situation.impact, stays_in_place, situation.quorate) if uses else None
+    if not (obstacle and obstacle.rival and (keys := resource_keys(topology.services[obstacle.rival]))):
+        return uses
+    held = exempt_times(uses) & [interval.span for interval in history.held_any(keys)]
+    return [replace(uses[0], start_ns=part.start_ns, end_ns=part.end_ns) for part in held]
 
 
 def _refuted(history: History, outage: Outage, uses: list[ExemptionUse]) -> list[ExemptionUse]:

@@ -32,12 +32,13 @@ from fenceline.model.verdict import CheckResult, ExemptionUse, Harm, Verdict
     safety=True,
     step_text="no service ran without quorum",
     may_be_vacuous=True,
-    needs=("quorum",),
+    needs=("quorum", "stop without quorum"),
     violated_when=(
         "A node without quorum started a resource, or still ran one after `stop_within` seconds. A node that wrongly "
         "considers itself quorate counts as without quorum: it is in a minority, it ignored `wait_for_all`, or both "
         "halves used the quorum device's vote. So does a Pacemaker Remote node, if the member that holds its "
-        "connection has lost quorum and no other member is quorate."
+        "connection has lost quorum and no other member is quorate. With `without_quorum: freeze` only starts are "
+        "checked, and with `ignore` nothing is. The step is refused for both."
     ),
 )
 def no_service_without_quorum(history: History) -> CheckResult:
