@@ -120,7 +120,8 @@ web-ipv6 2: >-
   true finding: Corosync exited because it could open no files while it started, and nothing started it again.
 web-iscsi 4: >-
   false alarm: a fault made the standby 20 times slower, and the fenced node was back before it had begun the takeover. The
-  result is now UNKNOWN.
+  first fix missed the repetition by 0.03 s. That check is now UNKNOWN. The episode still fails, rightly, for its 31.3 s of
+  downtime against a budget of 30 s.
 web-iscsi 13: >-
   true finding: Corosync resumed just after its node was declared lost, and that node won the fence race.
 web-iscsi-3 4: >-

@@ -19,7 +19,7 @@ from fenceline.judge.invariants.arp_announcements import pending_announcements
 from fenceline.judge.invariants.failback import missing_failbacks
 from fenceline.judge.invariants.lost_members import unfenced_losses
 from fenceline.judge.invariants.routed_clients import routed_downtime, routed_incidents, shared_times
-from fenceline.judge.timeline.causes import COMMAND
+from fenceline.judge.timeline.causes import COMMAND, FIRST_ACTION_S
 from fenceline.judge.timeline.fault_records import FaultRecord, fault_records, faults_during, is_running_its_course
 from fenceline.judge.timeline.fencings import cut_replies, cut_requests, fencing_events, fencing_within_s
 from fenceline.judge.timeline.history import History, first
@@ -67,8 +67,6 @@ VISIBLE_AFTER_NS = 3 * SECOND // 2
 _BUDGET_MARGIN_NS = SECOND // 2
 #: A step stops watching a state this long before its deadline, so that the next step can have the same deadline.
 _NEXT_STEP_NS = SECOND
-#: The time that the cluster stack needs from losing a node to its first action, in addition to its own timers.
-_FIRST_ACTION_S = 2.0
 #: The time from a guest's first instruction until its cluster stack runs. It is longer on a busy host.
 _BOOT_S = 20.0
 #: How long a step waits for a change that has no known time limit, such as a stop whose end was never logged.
@@ -154,7 +152,7 @@ def may_change_pending(event: Event, items: Collection[PendingItem]) -> bool:
 
 def detection_s(topology: Topology) -> float:
     """Return the time within which the cluster detects a lost member and begins to act."""
-    return topology.stack.detection_s + _FIRST_ACTION_S
+    return topology.stack.detection_s + FIRST_ACTION_S
 
 
 def _injected_faults(history: History) -> list[tuple[int, FaultRecord]]:
@@ -208,7 +206,7 @@ def _unnoticed_faults(history: History) -> Iterator[PendingItem]:
             and affects_service(topology, name, node, impact, in_place=True)
             and not impact_now.is_unmanaged(name, node)
         ):
-            seconds = impact.io_timeout_s + topology.stack.monitor_s(topology, name) + _FIRST_ACTION_S
+            seconds = impact.io_timeout_s + topology.stack.monitor_s(topology, name) + FIRST_ACTION_S
             due_ns = min(injected_ns + to_ns(seconds), owned.end_ns + VISIBLE_AFTER_NS)
             yield PendingItem(f"the cluster to notice {record.title}", due_ns)
 
@@ -356,7 +354,7 @@ def _failbacks(history: History) -> Iterator[PendingItem]:
         has_moved = owner_at(history, name, now_ns) != owner_at(history, name, history.ready_ns)
         if service.active == "one" and has_moved and (seconds := topology.stack.placement_s(topology, name)):
             repaired_ns = max([*healed_ns, *_rejoined_ns(history)])
-            yield PendingItem(f"a possible failback of {name}", repaired_ns + to_ns(seconds + _FIRST_ACTION_S))
+            yield PendingItem(f"a possible failback of {name}", repaired_ns + to_ns(seconds + FIRST_ACTION_S))
 
 
 def _rejoined_ns(history: History) -> Iterator[int]:

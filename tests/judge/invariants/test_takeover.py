@@ -227,7 +227,7 @@ def test_with_sbd_a_standby_that_had_the_time_is_not_exempt():
     assert end_and_check(start_service(log, A, 30)).verdict is FAIL
 
 
-@pytest.mark.parametrize(("slowed", "slower_s", "verdict"), [(B, 60, Verdict.UNKNOWN), (B, 1, FAIL), (A, 60, FAIL)])
+@pytest.mark.parametrize(("slowed", "slower_s", "verdict"), [(B, 12, Verdict.UNKNOWN), (B, 10, FAIL), (A, 60, FAIL)])
 def test_a_standby_that_a_fault_slows_down_may_lose_the_race_with_a_reboot(slowed, slower_s, verdict):
     log = base().fault(10, "power-cut", A, healed=12, impact=LOST_A).off(10, A, "power_off").quorum(11, B, True, B)
     log.fault(9, "cpu-slow", slowed, id=2, healed=26, impact=Impact(slower_s=slower_s))

@@ -9,7 +9,7 @@ from fenceline.judge.check_results import Tally
 from fenceline.judge.exemptions.placement import BACK_BEFORE_TAKEOVER, failed_there
 from fenceline.judge.exemptions.scenario import expected_outage, manual_changes
 from fenceline.judge.registry import invariant
-from fenceline.judge.timeline.causes import causes_of
+from fenceline.judge.timeline.causes import FIRST_ACTION_S, causes_of
 from fenceline.judge.timeline.eligibility import eligible_nodes
 from fenceline.judge.timeline.fault_records import faults_during
 from fenceline.judge.timeline.fencings import DEVICE_TOLERANCE_NS, cut_requests
@@ -137,7 +137,8 @@ def _slowdown_remark(history: History, interruption: Interruption, node: str, de
         return ""
     window = Span(detected.t_ns, _rejoined_ns(history, interruption, node, detected.t_ns))
     slowdowns = (record for record in faults_during(history, window) if node in record.begin.targets)
-    slowdown = first(record for record in slowdowns if record.impact.slower_s > window.seconds)
+    excess_s = max(0.0, window.seconds - FIRST_ACTION_S)
+    slowdown = first(record for record in slowdowns if record.impact.slower_s > excess_s)
     return f"; but {slowdown.title} slowed it down, and it had only {window.seconds:.1f} s" if slowdown else ""
 
 

@@ -32,6 +32,8 @@ from fenceline.model.topology import Topology
 DECISION_S = 10.0
 #: The name of the fault that records a step's shell command.
 COMMAND = "command"
+#: The time that the cluster stack needs from losing a node to its first action, in addition to its own timers.
+FIRST_ACTION_S = 2.0
 
 
 def reaction_time_s(topology: Topology) -> float:
