@@ -77,6 +77,10 @@ class Check:
     command: str
     plan: dict[str, object] | None = None
 
+    def matches(self, text: str) -> bool:
+        """Return whether ``text`` is its part, or a glob pattern for its name."""
+        return text == self.part or fnmatch(self.name, text)
+
     @property
     def folder(self) -> Path:
         """The folder of its output and its runs."""
@@ -272,11 +276,14 @@ def main() -> int:
         checks, done = list(all_checks()), _latest(_results_since(options.since))
     except subprocess.CalledProcessError:
         parser.error(f"--since: {options.since} is not a commit of this clone; see git log")
+    for text in options.text:
+        if not any(check.matches(text) for check in checks):
+            parser.error(f"no check is called {text!r}; for a part of a name, write '*{text}*'")
     selected = [
         check
         for check in checks
         if (check.part, check.name) not in done and not options.status
-        if not options.text or any(text == check.part or fnmatch(check.name, text) for text in options.text)
+        if not options.text or any(map(check.matches, options.text))
     ]
     if selected and (changes := _git("status", "--porcelain", "--", *_CODE)):
         parser.error(f"a result must belong to a commit; commit these first:\n{changes}")

@@ -274,4 +274,4 @@ def test_a_limit_on_the_downtime_holds_until_the_next_action(cut, has_later_acti
         if has_later_action:
             cut.moments.mark_fault()
         cut.clock.sleep(50)
-        assert ("at most 2 s were allowed" in str(cut._repeat_checks())) is not has_later_action
+        assert ("at most 2 s were allowed" in str(cut._repeat_downtime_checks())) is not has_later_action

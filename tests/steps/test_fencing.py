@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from fenceline import Scenario
+from fenceline import Scenario, events
 from fenceline.model.event import DECISION_SOURCE
 from fenceline.steps import actions, assertions
 from tests.steps.colours import SOON, A, B, fault_was, green, red
@@ -198,6 +198,7 @@ def test_a_fencing_during_a_timed_cut_counts_from_the_cut(context, emit):
     context.moments.mark_fault()  # the healing
     red(assertions.is_fenced, context, A, "5", match="not within 5 s")
     green(assertions.is_fenced, context, A, "25")
+    red(lambda: Scenario(context).expect_event(events.PoweredOff, within_s=5), match="not within 5 s")
 
 
 @pytest.mark.parametrize("result", ["ok", "Timed Out"])

@@ -68,3 +68,9 @@ def test_a_repetition_continues_where_it_stopped(monkeypatch):
         monkeypatch.setattr(sys, "argv", ["release-check", *options])
         release_check.main()
     assert [result.name for result in release_check.load_results() if result.commit == "new"] == ["a", "b"]
+
+
+def test_a_name_that_selects_nothing_is_an_error(monkeypatch):
+    monkeypatch.setattr(sys, "argv", ["release-check", "drbd"])
+    with pytest.raises(SystemExit, match="2"):
+        release_check.main()

@@ -46,9 +46,7 @@ def _fencing_of(context: ScenarioContext, node: str | None) -> Callable[[Event],
 
 def expect_fenced(context: ScenarioContext, node: str | None, within_s: float) -> None:
     """Require that ``node`` is fenced, or else any node, as in a split that either side may win."""
-    what, since_ns = f"{node or 'somebody'} fenced", context.moments.fault_step_start_ns
-    fencing = context.since_fault.expect_event(_fencing_of(context, node), within_s, what, since_ns)
-    context.expect_earlier_event_in_time(fencing, since_ns, within_s, what)
+    context.expect_event_since_last_action(_fencing_of(context, node), within_s, f"{node or 'somebody'} fenced")
 
 
 def expect_not_fenced(context: ScenarioContext, node: str | None, for_s: float | None) -> None:

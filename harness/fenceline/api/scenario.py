@@ -305,8 +305,7 @@ class Scenario:
 
         if cls is LoggedLine:
             raise FaultError("to wait for a line, use step('Then a log contains \"TEXT\" within N seconds')")
-        what, since_ns = f"the event {cls.__name__}", self._context.moments.fault_step_start_ns
-        return cast(E, self._context.since_fault.expect_event(is_wanted, within_s, what, since_ns))
+        return cast(E, self._context.expect_event_since_last_action(is_wanted, within_s, f"the event {cls.__name__}"))
 
     @_step("then")
     def expect_condition(self, condition: Callable[[], bool], what: str, *, within_s: float) -> None:

@@ -213,7 +213,7 @@ def outage_at_most(context: ScenarioContext, service: str, limit_s: float) -> No
 
     check([context.judge.worst_incident(service, limit_s)])
     # A late failback adds to the same incident, whose downtime the verdict shows.
-    context.check_again_at_end(lambda: check(context.judge.incidents(service)))
+    context.check_downtime_at_end(lambda: check(context.judge.incidents(service)))
 
 
 def expect_not_left(context: ScenarioContext, service: str, node: str) -> None:

@@ -223,7 +223,7 @@ class ScenarioContext:
                 query_state=cluster.state if cluster.topology.nodes_with("remote") else None,
             )
             self.run.note(settled_s=round(seconds, 3))
-        error = error or self._repeat_checks()
+        error = error or self._repeat_downtime_checks()
         self.run.collect_final_evidence(cluster)
         skip_reason = (
             "the scenario ended early"
@@ -242,11 +242,11 @@ class ScenarioContext:
             # acknowledged writes must also survive the healing
             self.run.read_back(cluster)
 
-    def check_again_at_end(self, check: Callable[[], None]) -> None:
+    def check_downtime_at_end(self, check: Callable[[], None]) -> None:
         """Call ``check``, which may raise ``CheckFailed``, before the final healing, unless another action follows."""
         self._final_checks.setdefault(self.moments.last_fault_ns, []).append(check)
 
-    def _repeat_checks(self) -> CheckFailed | None:
+    def _repeat_downtime_checks(self) -> CheckFailed | None:
         try:
             for check in self._final_checks.get(self.moments.last_fault_ns, ()):
                 check()
@@ -344,10 +344,18 @@ class ScenarioContext:
         # Not ``self.cluster``, which raises: some assertions only read the log.
         return TimedAssertions(self.run.log, cast(Cluster, self._cluster), begin_ns)
 
-    def expect_earlier_event_in_time(self, event: Event, start_ns: int, within_s: float, what: str) -> None:
-        """If ``event`` preceded the last action, count from the action before it, but not from before ``start_ns``.
+    def expect_event_since_last_action(self, predicate: Callable[[Event], bool], within_s: float, what: str) -> Event:
+        """Assert that a matching event occurs in time, during or after the last action's step, and return it."""
+        start_ns = self.moments.fault_step_start_ns
+        event = self.since_fault.expect_event(predicate, within_s, what, start_ns)
+        self.expect_earlier_event_in_time(event, start_ns, within_s, what)
+        return event
 
-        Otherwise any later action, even a harmless command, would give the cluster more time.
+    def expect_earlier_event_in_time(self, event: Event, start_ns: int, within_s: float, what: str) -> None:
+        """If ``event`` preceded the last action, assert that it came ``within_s`` of the action that it followed.
+
+        Otherwise any later action, even a harmless command, would give the cluster more time. The deadline counts from
+        ``start_ns`` at the earliest.
         """
         if event.t_ns < self.moments.last_fault_ns:
             actions_ns = (each.t_ns for each in self.run.log.events() if isinstance(each, FaultBegin | FaultHealed))

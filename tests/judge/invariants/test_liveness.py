@@ -9,6 +9,8 @@ from fenceline.judge import History, is_survivable
 from fenceline.judge.pending import pending_items
 from fenceline.judge.timeline.impairment import impact_at
 from fenceline.judge.timeline.intervals import FOREVER
+from fenceline.judge.verdict import judge
+from fenceline.model.event import Event
 from fenceline.model.impact import Impact
 from fenceline.model.load import load_topology, parse_topology
 from fenceline.model.survivability import exemption_reason, legitimate_victims
@@ -906,5 +908,15 @@ def test_keepalived_needs_the_standby_while_its_application_is_dead(name):
 
 
 @pytest.mark.parametrize("name", ["maintenance-of-the-standby", "both-apart-services-are-down"])
-def test_an_obstacle_that_was_none_exempts_nothing(name):
+def test_an_outage_is_not_exempt_while_the_service_could_run(name):
     assert "failover budget: FAIL" in runs.judged(runs.RUNS / f"cases/{name}.json.xz")
+
+
+@pytest.mark.xfail(strict=True, raises=AssertionError, reason="any fault that could get the standby fenced counts")
+def test_a_slow_standby_in_maintenance_does_not_exempt_a_restart_on_the_primary():
+    events, drbd = runs.load(runs.RUNS / "cases/maintenance-of-the-standby.json.xz")
+    slowdown = {"fault": "cpu-slow", "targets": ["node2"], "params": {}, "impact": {"victims": ["node2"]}}
+    for event in [event for event in events if event.kind.startswith("fault.") and event.id == "1"]:
+        data = {"id": "slow"} | (slowdown if event.kind == "fault.begin" else {})
+        events.append(Event(event.t_ns, event.source, None, event.kind, data))
+    assert judge(events, drbd).verdict is Verdict.FAIL
