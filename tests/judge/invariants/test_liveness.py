@@ -912,11 +912,11 @@ def test_an_outage_is_not_exempt_while_the_service_could_run(name):
     assert "failover budget: FAIL" in runs.judged(runs.RUNS / f"cases/{name}.json.xz")
 
 
-@pytest.mark.xfail(strict=True, raises=AssertionError, reason="any fault that could get the standby fenced counts")
-def test_a_slow_standby_in_maintenance_does_not_exempt_a_restart_on_the_primary():
+@pytest.mark.parametrize(("fault", "field"), [("cpu-slow", "victims"), ("hang", "lost")])
+def test_a_faulty_standby_in_maintenance_does_not_exempt_a_restart_on_the_primary(fault, field):
     events, drbd = runs.load(runs.RUNS / "cases/maintenance-of-the-standby.json.xz")
-    slowdown = {"fault": "cpu-slow", "targets": ["node2"], "params": {}, "impact": {"victims": ["node2"]}}
+    begin = {"fault": fault, "targets": ["node2"], "params": {}, "impact": {field: ["node2"]}}
     for event in [event for event in events if event.kind.startswith("fault.") and event.id == "1"]:
-        data = {"id": "slow"} | (slowdown if event.kind == "fault.begin" else {})
+        data = {"id": "added"} | (begin if event.kind == "fault.begin" else {})
         events.append(Event(event.t_ns, event.source, None, event.kind, data))
-    assert judge(events, drbd).verdict is Verdict.FAIL
+    assert {each.check: each.verdict for each in judge(events, drbd).results}["failover budget"] is FAIL

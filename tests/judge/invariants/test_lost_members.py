@@ -38,6 +38,15 @@ def test_a_lost_standby_that_is_not_fenced_fails():
 
 
 @pytest.mark.parametrize(
+    ("impact", "verdict"),
+    [(Impact(unmanaged=frozenset({"web"})), PASS), (Impact(unmanaged_on=frozenset({("web", C)})), FAIL)],
+)
+def test_only_maintenance_of_the_whole_cluster_postpones_a_fencing(impact, verdict):
+    """In real runs, Pacemaker fenced a lost node at once although that node was in maintenance."""
+    assert without_standby().fault(2, "maintenance", id=2, impact=impact).end(100).check(NAME).verdict is verdict
+
+
+@pytest.mark.parametrize(
     ("case", "build", "verdict"),
     [
         ("its device cut its power", lambda log: log.bmc(7, C).off(7.1, C), PASS),

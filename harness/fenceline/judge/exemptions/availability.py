@@ -41,9 +41,10 @@ CANNOT_FENCE = Exemption(
 )
 UNMANAGED = Exemption(
     "unmanaged",
-    "The cluster need not recover or stop an unmanaged service, or fence a node in maintenance mode.",
+    "The cluster need not recover or stop an unmanaged service, or fence a node while the whole cluster is in "
+    "maintenance mode.",
     "The fault that made the service unmanaged was confirmed in the cluster's status. A node's maintenance counts "
-    "only if the service ran there, or a fault has hit its replica there.",
+    "only if the service ran there.",
 )
 _OBSTACLES = {
     Lack.QUORUM: NO_QUORUM,
@@ -99,30 +100,19 @@ def outage_exemptions(history: History, outage: Outage) -> list[ExemptionUse]:
     topology, name, span, owner = history.topology, outage.service, history.span_of(outage), outage.owner_before
     nodes = topology.preferred_nodes(name) if owner is None or spans_nodes(topology, name) else [owner]
     has_stopped, was_affected, uses = bool(interruptions_during(history, name, span)), False, []
-    to_recover = {owner} if owner else set(nodes)
+    to_recover = [owner] if owner else nodes
     for situation in situations(history, span):
-        to_recover |= _damaged_nodes(history, name, situation) & set(nodes)
         damage = situation.predicted.damage
         victims = legitimate_victims(topology, damage)
         was_affected = was_affected or any(affects_service(topology, name, node, damage, victims) for node in nodes)
         obstacle = _observed_obstacle(history, name, situation, stays_in_place=not (was_affected or has_stopped))
-        if not obstacle and was_affected and any(situation.impact.is_unmanaged(name, node) for node in to_recover):
+        if not obstacle and was_affected and all(situation.impact.is_unmanaged(name, node) for node in to_recover):
             obstacle = UNMANAGED.over(
                 history, situation.span, _with_faults("it was unmanaged", situation), service=name
             )
         uses += _after_reaction(history, outage, situation, _once_needed(history, situation, obstacle))
     refuted = _refuted(history, outage, uses)
     return [use for use in uses if use not in refuted]
-
-
-def _damaged_nodes(history: History, service: str, situation: Situation) -> set[str]:
-    """Return the nodes on which a fault other than maintenance has hit ``service``."""
-    return {
-        node
-        for record in situation.predicted.faults
-        for node in record.begin.targets
-        if not record.impact.unmanaged_on and affects_service(history.topology, service, node, record.impact)
-    }
 
 
 def _observed_obstacle(

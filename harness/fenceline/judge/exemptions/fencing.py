@@ -68,7 +68,7 @@ def fencing_postponed(history: History, loss: Loss) -> Iterator[ExemptionUse]:
         is_blocked = unfenceable_nodes(history.topology, impact) & {loss.lost, *impact.lost}
         for exemption, applies in (
             (CANNOT_FENCE, is_blocked or loss.survivor in impact.unable_to_fence),
-            (UNMANAGED, impact.unmanaged or any(node == loss.lost for _, node in impact.unmanaged_on)),
+            (UNMANAGED, impact.unmanaged),  # the maintenance of one node does not keep Pacemaker from fencing it
             (FENCING_NOT_NEEDED, loss.lost in impact.assumed_fenced),
         ):
             if applies:
