@@ -474,3 +474,21 @@ def test_a_rebooted_member_gets_time_to_return_without_a_healing():
         "the return of rs-01",
         "a possible failback of web",
     ]
+
+
+@pytest.mark.parametrize(
+    ("down_s", "period_s", "until_s", "now_s", "is_pending"),
+    [
+        (0.1, 1, 20, 20, True),
+        (0.4, 3, 19, 19, True),
+        (0.4, 3, 19, 25, False),  # it has stopped
+        (0.02, 2, 20, 20, False),  # too few to use up a budget
+        (3, 4, 70, 70, False),  # the budget is used up
+        (3, 4, 14, 14, False),  # one outage is no series
+    ],
+)
+def test_a_service_that_keeps_failing_has_not_settled(down_s, period_s, until_s, now_s, is_pending):
+    log = base().good(0, 10, A).good(until_s, now_s, A)
+    for start_s in range(10, until_s, period_s):
+        log.bad(start_s, start_s + down_s, took=0.004).good(start_s + down_s, start_s + period_s, A)
+    assert ("web, which keeps failing requests" in dict(pending_at(log, now_s))) is is_pending

@@ -428,7 +428,12 @@ def test_the_parser_takes_bytes_as_they_come():
     raw = b"HTTP/1.1 200 OK\r\nX-Node:  n2 \r\nContent-Length: 3\r\n\r\nabc"
     reply = HttpResponse()
     assert [reply.feed(raw[index : index + 1]) for index in range(len(raw))][-1] == (200, "n2")
-    assert HttpResponse().feed(b"HTTP/1.0 200 OK\r\n\r\n") == (200, None)
+
+
+def test_a_response_without_a_length_is_complete_only_when_the_server_closes():
+    """A streaming application may send its status, and then hang."""
+    reply = HttpResponse()
+    assert [reply.feed(chunk) for chunk in (b"HTTP/1.0 200 OK\r\n\r\n", b"ok", b"")] == [None, None, (200, None)]
 
 
 @pytest.mark.parametrize(

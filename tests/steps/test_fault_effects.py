@@ -2,11 +2,13 @@
 
 from __future__ import annotations
 
+from itertools import cycle
+
 import pytest
 
 from fenceline import Scenario
 from fenceline.machines.protocol import Power
-from fenceline.model.load import load_topology
+from fenceline.model.load import load_topology, load_with_overrides
 from fenceline.scenario.manual_actions import manual_action
 from fenceline.stacks.state import MemberState
 from fenceline.steps import assertions, clients, directors, interruptions
@@ -275,3 +277,35 @@ def test_a_limit_on_the_downtime_holds_until_the_next_action(cut, has_later_acti
             cut.moments.mark_fault()
         cut.clock.sleep(50)
         assert ("at most 2 s were allowed" in str(cut._repeat_downtime_checks())) is not has_later_action
+
+
+def test_a_node_that_never_took_a_write_has_not_taken_over(cut):
+    """The outage ends only when the service fails back."""
+    started_at = cut.clock.now()
+
+    def request() -> None:
+        is_on_standby = 0.1 < cut.clock.now() - started_at < 3
+        reply(cut, "rs-02" if is_on_standby else "rs-01")
+        reply(cut, None if is_on_standby else "rs-01", "append")
+
+    with cut.clock.every(0.05, request):
+        red(assertions.relocates, cut, "web", B, "9", match="by rs-02, with steady reads and writes: not within 9 s")
+
+
+def test_a_later_action_gives_failing_writes_no_more_time(cut):
+    cut.clock.sleep(0.1)
+    with workload(cut, writes_fail=lambda t: 0.2 < t < 8):
+        cut.clock.sleep(12)
+        cut.moments.mark_fault()
+        red(assertions.relocates, cut, "web", B, "5", match="steady reads and writes: not within 5 s")
+        green(assertions.relocates, cut, "web", B, "9")
+
+
+def test_sparse_probes_are_watched_for_longer(tmp_path):
+    """Every ninth probe fails, so half a second of good replies proves nothing."""
+    topology = load_with_overrides("web-iscsi", (), {"probe_interval": "100ms"}, "the test")
+    with make_cluster(topology, tmp_path) as cluster:
+        context, senders = make_context(cluster, tmp_path, "web"), cycle([*["rs-02"] * 8, None])
+        context.moments.mark_fault()
+        with context.clock.every(0.1, lambda: reply(context, next(senders))):
+            red(assertions.relocates, context, "web", B, "5", match="steady reads and writes: not within 5 s")

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import pytest
 
+from fenceline.api.ownership import resources_held
 from fenceline.core.errors import ClusterError, FaultError, Undecided
 from fenceline.model.load import load_with_overrides
 from fenceline.model.verdict import Verdict
@@ -162,3 +163,15 @@ def test_an_awaited_fencing_hides_no_earlier_interruption(context):
         context.moments.mark_awaited_fencing()
         context.moments.mark_fault()
         red(interruptions.not_interrupted, context, "web", match="a client got no answer")
+
+
+def test_a_second_application_belongs_to_the_service(tmp_path):
+    group = [{"kind": "vip", "address": "192.168.98.244"}]
+    group += [{"kind": "resource", "agent": f"systemd:app{port}", "port": port} for port in (8080, 8081)]
+    topology = load_with_overrides("web-iscsi", (), {"services": {"web": {"group": group}}}, "the test")
+    with make_cluster(topology, tmp_path) as cluster:
+        context = make_context(cluster, tmp_path, "web")
+        cluster.holdings = {"rs-01": ["listen 8081"], "rs-02": []}
+        assert resources_held(context, "rs-01", "web") == ["listen 8081"]
+        cluster.log.record("guest", "rs-01", "listen", {"port": 8081, "present": False})
+        red(interruptions.not_interrupted, context, "web", match="the daemon on port 8081 ended on rs-01")

@@ -83,13 +83,9 @@ def _affected_resource(settings: Service, event: Event) -> str | None:
     if isinstance(event, Address) and any(event.ip == str(vip.address) for vip in settings.vips):
         return f"the address {event.ip}"
     # A proxy runs on every director, so its restart on a standby interrupts no client.
-    if (
-        isinstance(event, Listen)
-        and settings.daemon
-        and not settings.real_servers
-        and (event.port == settings.daemon.port)
-    ):
-        return f"the daemon on port {settings.daemon.port}"
+    ports = () if settings.real_servers else [daemon.port for daemon in settings.daemons]
+    if isinstance(event, Listen) and event.port in ports:
+        return f"the daemon on port {event.port}"
     return None
 
 

@@ -14,7 +14,7 @@ from fenceline.scenario.context import ScenarioContext
 def resources_held(context: ScenarioContext, node: str, service: str) -> list[str]:
     """Return the resources of a service that a node holds.
 
-    These are the mounts, the VIPs and the application's port. The port counts only if the cluster starts the
+    These are the mounts, the VIPs and the applications' ports. A port counts only if the cluster starts the
     application and no other service uses it. If the service has none of these, use the resources that the cluster
     reports.
     """
@@ -22,9 +22,9 @@ def resources_held(context: ScenarioContext, node: str, service: str) -> list[st
     settings = topology.services[service]
     resources = {f"mount {resource.mountpoint}" for resource in settings.filesystems}
     resources |= {f"address {resource.address}" for resource in settings.vips}
-    other_ports = {other.daemon.port for name, other in topology.services.items() if name != service and other.daemon}
-    if settings.daemon and not topology.runs_everywhere(service) and settings.daemon.port not in other_ports:
-        resources.add(f"listen {settings.daemon.port}")
+    other_ports = {each.port for name, other in topology.services.items() if name != service for each in other.daemons}
+    if not topology.runs_everywhere(service):
+        resources |= {f"listen {daemon.port}" for daemon in settings.daemons if daemon.port not in other_ports}
     if not resources:
         return sorted(
             resource.name for resource in context.cluster.state().resources_of(service) if node in resource.nodes

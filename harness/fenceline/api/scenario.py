@@ -322,5 +322,5 @@ class Scenario:
 
     @_step("given")
     def declare_outage(self, why: str, *, service: str | None = None) -> None:
-        """Exempt the service's outages from the first fault until the cluster has recovered. The verdict says so."""
+        """Exempt all outages of the service from the first fault to the end of the test. The verdict says so."""
         self._context.run.log.add(Expectation(outage=self._service(service), why=why))

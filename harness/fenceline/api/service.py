@@ -9,6 +9,7 @@ from typing import cast
 
 from fenceline.core.clock import SECOND
 from fenceline.core.errors import CheckFailed, Timeout, Undecided
+from fenceline.judge.timeline.downtime import STEADY_NS
 from fenceline.judge.timeline.requests import LONG_GAP_NS, SLOW_NS
 from fenceline.model.event import (
     Address,
@@ -95,8 +96,11 @@ def expect_earlier_takeover_in_time(
         _responders(context, service),
     )
     moved = next((reply for reply in filter(good_reply(service, start_ns), events) if is_new_owner(owner(reply))), None)
-    if moved:
-        context.expect_earlier_event_in_time(moved, start_ns, within_s, f"{service} answered by {owner(moved)}")
+    if moved and moved.t_ns < (action_ns := context.moments.last_fault_ns):
+        what = f"{service} answered by {owner(moved)}"
+        context.expect_earlier_event_in_time(moved.t_ns, start_ns, within_s, what)
+        if end_ns := context.judge.steady_since_ns(service, moved.t_ns, action_ns):
+            context.expect_earlier_event_in_time(end_ns, start_ns, within_s, f"{what}, with steady reads and writes")
 
 
 def _was_serving(context: ScenarioContext, service: str, node: str) -> bool:
@@ -123,11 +127,15 @@ def expect_return(
     """Return the first reply that matches ``is_served``. Its outage must be over ``within`` seconds after the fault."""
     since_fault = since_fault or context.since_fault
     reply = since_fault.expect_event(is_served, within, what)
-    since_fault.expect_in_time(
-        lambda due_ns: context.judge.steady_since_ns(service, reply.t_ns, due_ns),
-        within,
-        f"{what}, with steady reads and writes",
-    )
+    latest, what = reply, f"{what}, with steady reads and writes"
+    while True:
+        end_ns = since_fault.expect_in_time(partial(context.judge.steady_since_ns, service, latest.t_ns), within, what)
+        if end_ns == latest.t_ns:
+            break
+        # The outage may have ended only because the service went on to another node.
+        latest = since_fault.expect_event(is_served, within, what, end_ns)
+        if latest.t_ns < end_ns + STEADY_NS:
+            break
     context.moments.arrivals_ns[service] = reply.t_ns
     return reply
 

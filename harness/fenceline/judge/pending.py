@@ -20,6 +20,7 @@ from fenceline.judge.invariants.failback import missing_failbacks
 from fenceline.judge.invariants.lost_members import unfenced_losses
 from fenceline.judge.invariants.routed_clients import routed_downtime, routed_incidents, shared_times
 from fenceline.judge.timeline.causes import COMMAND, FIRST_ACTION_S
+from fenceline.judge.timeline.downtime import UNSTEADY_SHARE
 from fenceline.judge.timeline.fault_records import FaultRecord, fault_records, faults_during, is_running_its_course
 from fenceline.judge.timeline.fencings import cut_replies, cut_requests, fencing_events, fencing_within_s
 from fenceline.judge.timeline.history import History, first
@@ -28,9 +29,9 @@ from fenceline.judge.timeline.impairment import impact_at
 from fenceline.judge.timeline.incidents import incidents, incidents_of
 from fenceline.judge.timeline.intervals import FOREVER, Ended, Span, to_ns
 from fenceline.judge.timeline.node_states import OFF, ON
-from fenceline.judge.timeline.outages import ownership_outages
+from fenceline.judge.timeline.outages import ownership_outages, service_outages
 from fenceline.judge.timeline.ownership import owner_at, ownership_intervals
-from fenceline.judge.timeline.requests import availability_requests, is_lost
+from fenceline.judge.timeline.requests import DIRECT, availability_requests, is_lost
 from fenceline.judge.timeline.resources import serves_clients, vip_key
 from fenceline.model.event import (
     AgentStart,
@@ -65,6 +66,8 @@ from fenceline.model.verdict import Incident
 VISIBLE_AFTER_NS = 3 * SECOND // 2
 #: The harness waits this much longer than a budget, so that no error bound leaves the result open.
 _BUDGET_MARGIN_NS = SECOND // 2
+#: Failures that are less than this apart may be a series that never ends.
+_RELAPSE_NS = 5 * SECOND
 #: A step stops watching a state this long before its deadline, so that the next step can have the same deadline.
 _NEXT_STEP_NS = SECOND
 #: The time from a guest's first instruction until its cluster stack runs. It is longer on a busy host.
@@ -98,7 +101,7 @@ def pending_items(history: History, now_ns: int) -> list[PendingItem]:
     finders = (
         *(_timed_faults, _unnoticed_faults, _fence_loop, _unfenced_takeovers, _restarted_directors),
         *(_unanswered_services, _open_outages, _remote_connections, _open_checks, _returning_members, _failbacks),
-        _stops_before_an_outage,
+        *(_stops_before_an_outage, _relapses),
     )
     items = (item for find in finders for item in find(history))
     items = (_with_host_delay(history, item, now_ns) for item in items)
@@ -145,9 +148,9 @@ def pending_changes(history: History, now_ns: int, until_ns: int) -> list[Pendin
 
 def may_change_pending(event: Event, items: Collection[PendingItem]) -> bool:
     """Return whether ``event`` may have closed one of ``items`` or opened another."""
-    if not isinstance(event, Request):
-        return event.kind.startswith(_RELEVANT_KINDS) or any(item.ended_by == event.kind for item in items)
-    return event.ok and any(item.service == event.service for item in items)
+    if event.kind.startswith(_RELEVANT_KINDS) or any(item.ended_by == event.kind for item in items):
+        return True
+    return isinstance(event, Request) and event.ok and any(item.service == event.service for item in items)
 
 
 def detection_s(topology: Topology) -> float:
@@ -467,6 +470,30 @@ def _open_outages(history: History) -> Iterator[PendingItem]:
             if incident.end_ns is None and (counted := routed_downtime(history, incident)).is_growing:
                 shared_ns = max((span.end_ns for span in shared_times(history, name)), default=0)
                 yield item(incident, counted, " clients behind a router", shared_ns)
+
+
+def _relapses(history: History) -> Iterator[PendingItem]:
+    """Yield the services that answer but keep failing in between, until that stops or has used up the budget."""
+    impact, recently = _remaining_impact(history), Span(history.end_ns - _RELAPSE_NS)
+    if impact.slower_for or impact.lossy_links:
+        return  # waiting would only prolong the fault; the run settles again after the healing
+    for name in history.topology.services:
+        outages = service_outages(history, name)
+        earlier_ends_ns = [-FOREVER, *(history.span_of(outage).end_ns for outage in outages)]
+        relapses = [
+            outage
+            for outage, earlier_end_ns in zip(outages, earlier_ends_ns, strict=False)
+            if outage.failed_share < 1 or outage.start_ns < earlier_end_ns + _RELAPSE_NS
+        ]
+        down_s = sum((history.span_of(outage) & recently).seconds * outage.failed_share for outage in relapses)
+        if to_ns(down_s) < UNSTEADY_SHARE * _RELAPSE_NS:
+            continue
+        incident = incidents(history, name)[-1]
+        counted, limit_s = counted_downtime(history, incident), budget_s(history, incident)
+        is_counted = any(span.start_ns >= relapses[-1].start_ns for span in counted.spans)
+        if is_counted and counted.seconds - counted.error_s <= limit_s:
+            due_ns = incident.start_ns + to_ns(2 * limit_s / UNSTEADY_SHARE)  # twice, for the error bound
+            yield PendingItem(f"{name}, which keeps failing requests", due_ns, ended_by=DIRECT)
 
 
 def recoveries_in_progress(history: History) -> Iterator[PendingItem]:

@@ -47,11 +47,10 @@ class Dialogue(Protocol):
 class HttpResponse:
     """An incremental parser for an HTTP response. It waits for at most ``max_bytes`` of the body.
 
-    A response without Content-Length is complete after its headers, unless the caller ``needs_body``.
+    A response without Content-Length is complete when the server closes the connection (RFC 9112, 6.3).
     """
 
-    def __init__(self, max_bytes: int = _MAX_BYTES, needs_body: bool = False) -> None:
-        self._needs_body = needs_body
+    def __init__(self, max_bytes: int = _MAX_BYTES) -> None:
         self.body = bytearray()
         self._max_bytes = max_bytes
         self._length: int | None = None
@@ -64,7 +63,7 @@ class HttpResponse:
         """Process the next received bytes, which are b"" at the end of the stream.
 
         Returns:
-            (status, value of X-Node) once the headers and Content-Length bytes of the body have arrived, else None.
+            (status, value of X-Node) once the headers and the body have arrived, else None.
 
         Raises:
             ValueError: If the response is not HTTP or is truncated.
@@ -92,7 +91,6 @@ class HttpResponse:
                 headers[b"x-node"].decode("latin-1") if b"x-node" in headers else None,
             )
             self._length = int(headers[b"content-length"]) if b"content-length" in headers else None
-            return self._length is None and not self._needs_body
         if isinstance(event, h11.Data):
             self.body += event.data
             return len(self.body) >= self._max_bytes

@@ -126,7 +126,7 @@ def fetch(
         sock.settimeout(timeout_s)
         sock.connect(target)
         sock.sendall(request)
-        reply = HttpResponse(_MAX_BYTES, needs_body=True)
+        reply = HttpResponse(_MAX_BYTES)
         while (answer := reply.feed(sock.recv(1 << 16))) is None:
             pass
     if len(reply.body) >= _MAX_BYTES:

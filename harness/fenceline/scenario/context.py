@@ -348,19 +348,19 @@ class ScenarioContext:
         """Assert that a matching event occurs in time, during or after the last action's step, and return it."""
         start_ns = self.moments.fault_step_start_ns
         event = self.since_fault.expect_event(predicate, within_s, what, start_ns)
-        self.expect_earlier_event_in_time(event, start_ns, within_s, what)
+        self.expect_earlier_event_in_time(event.t_ns, start_ns, within_s, what)
         return event
 
-    def expect_earlier_event_in_time(self, event: Event, start_ns: int, within_s: float, what: str) -> None:
-        """If ``event`` preceded the last action, assert that it came ``within_s`` of the action that it followed.
+    def expect_earlier_event_in_time(self, at_ns: int, start_ns: int, within_s: float, what: str) -> None:
+        """If ``at_ns`` preceded the last action, assert that it came ``within_s`` of the action that it followed.
 
         Otherwise any later action, even a harmless command, would give the cluster more time. The deadline counts from
         ``start_ns`` at the earliest.
         """
-        if event.t_ns < self.moments.last_fault_ns:
+        if at_ns < self.moments.last_fault_ns:
             actions_ns = (each.t_ns for each in self.run.log.events() if isinstance(each, FaultBegin | FaultHealed))
-            action_ns = max((ns for ns in actions_ns if start_ns <= ns <= event.t_ns), default=start_ns)
-            self.assertions_from(action_ns).expect_in_time(lambda _: event.t_ns, within_s, what)
+            action_ns = max((ns for ns in actions_ns if start_ns <= ns <= at_ns), default=start_ns)
+            self.assertions_from(action_ns).expect_in_time(lambda _: at_ns, within_s, what)
 
     def await_event(self, predicate: Callable[[Event], bool], within: float, what: str) -> float:
         """Wait for an event that the scenario needs before it can continue, and return the seconds waited.

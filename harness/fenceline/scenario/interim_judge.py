@@ -10,7 +10,7 @@ from fenceline.core.wait import Deadline
 from fenceline.judge.exemptions.slowdowns import may_be_degraded_by_fault
 from fenceline.judge.expectations import check
 from fenceline.judge.registry import INVARIANTS
-from fenceline.judge.timeline.downtime import RECOVERED_AFTER_NS, STEADY_NS, UNSTEADY_SHARE
+from fenceline.judge.timeline.downtime import RECOVERED_AFTER_NS, STEADY_NS, UNSTEADY_SHARE, steady_ns
 from fenceline.judge.timeline.history import History
 from fenceline.judge.timeline.incidents import incidents
 from fenceline.judge.timeline.outages import service_outages
@@ -111,9 +111,10 @@ class InterimJudge:
         That is later than the reply if it was a stray one, or if writes or a share of the reads still failed.
         """
         end_ns: int | None = reply_ns
+        watch_ns = steady_ns(self._context.cluster.topology, service)
         while True:
             asked_ns = self._context.clock.now_ns() if end_ns is None else end_ns
-            end_ns = _steady_since_ns(self._history(service, asked_ns + STEADY_NS), service, reply_ns)
+            end_ns = _steady_since_ns(self._history(service, asked_ns + watch_ns), service, reply_ns)
             if asked_ns > due_ns or (end_ns is not None and end_ns <= asked_ns):
                 return end_ns
 
@@ -135,7 +136,7 @@ def _notable_outages(history: History, service: str) -> list[Outage]:
 def _steady_since_ns(history: History, service: str, since_ns: int) -> int | None:
     """Return the end of the series of outages and degraded periods around ``since_ns``, or None if it goes on."""
     for outage in _notable_outages(history, service):
-        if outage.start_ns < since_ns + STEADY_NS:
+        if outage.start_ns < since_ns + steady_ns(history.topology, service):
             if outage.end_ns is None:
                 return None
             since_ns = max(since_ns, outage.end_ns)

@@ -60,8 +60,8 @@ class TimedAssertions:
         )
         return event
 
-    def expect_in_time(self, happened_ns: Callable[[int], int | None], within: float, what: str) -> None:
-        """Assert that ``what`` happens within ``within`` seconds.
+    def expect_in_time(self, happened_ns: Callable[[int], int | None], within: float, what: str) -> int:
+        """Assert that ``what`` happens within ``within`` seconds, and return its time.
 
         ``happened_ns`` takes the deadline, waits, and returns the time, or None if the deadline has passed.
 
@@ -74,6 +74,7 @@ class TimedAssertions:
         if at_ns is None or at_ns > due_ns:
             message = f"{what}: not within {within:g} s of the fault"
             raise self._lateness_error(message, within, at_ns or self._log.clock.now_ns())
+        return at_ns
 
     def expect_no_event(self, predicate: Callable[[Event], bool], seconds: float, what: str) -> None:
         """Assert that no matching event has occurred since ``begin_ns``, or occurs in the next ``seconds``.

@@ -15,7 +15,7 @@ from fenceline.model.verdict import ExemptionUse, Outage
 
 EXPECTED_OUTAGE = Exemption(
     "expected outage",
-    "The service may be down or interrupted from the first fault until the cluster has recovered.",
+    "The service may be down or interrupted from the first fault until the final recovery, after the last step.",
     "The scenario declares that it expects an outage of this service.",
 )
 MANUAL_CHANGES = Exemption(

@@ -13,7 +13,7 @@ from itertools import product
 from fenceline.core.clock import SECOND
 from fenceline.judge.exemptions.registry import Exemption
 from fenceline.judge.timeline.causes import Cause, causes_of
-from fenceline.judge.timeline.downtime import RECOVERED_AFTER_NS, gap_downtime
+from fenceline.judge.timeline.downtime import RECOVERED_AFTER_NS, UNSTEADY_SHARE, gap_downtime
 from fenceline.judge.timeline.fault_records import FaultRecord, fault_records
 from fenceline.judge.timeline.history import History, once_per_run, times_of
 from fenceline.judge.timeline.intervals import TRUSTED_LATE_NS, IntervalSet, Span, to_ns
@@ -67,10 +67,15 @@ def slowdowns(history: History, outage: Outage) -> Iterator[Slowdown]:
 
 
 def may_be_degraded_by_fault(history: History, outage: Outage) -> bool:
-    """Return whether ``outage`` is a degraded period that an active loss or delay is large enough to explain."""
-    active = (record for record in fault_records(history) if record.span.overlaps(history.span_of(outage)))
-    delay_s = sum(record.impact.delay_s([outage.service], actions=()) for record in active if record.impact.slower_for)
-    return outage.failed_share < _max_failed_share(delay_s)
+    """Return whether ``outage`` is a degraded period that a loss or delay on its node can explain."""
+    name, span = outage.service, history.span_of(outage)
+    owners = [node for node in (outage.owner_before, outage.owner_after) if node]
+    path = None if spans_nodes(history.topology, name) else owners or None
+    active = (record.impact for record in fault_records(history) if record.span.overlaps(span))
+    delay_s = sum(impact.delay_s([name], path, actions=()) for impact in active if impact.slower_for)
+    if outage.failed_share >= _max_failed_share(delay_s):
+        return False
+    return outage.failed_share * (1 - _waiting_share(history, name, span)) < UNSTEADY_SHARE
 
 
 def slow_fence_device(history: History, node: str, span: Span) -> Iterator[ExemptionUse]:

@@ -14,7 +14,7 @@ from math import sqrt
 
 from fenceline.core.clock import SECOND
 from fenceline.judge.timeline.history import History, once_per_run
-from fenceline.judge.timeline.intervals import FOREVER, IntervalSet, Span
+from fenceline.judge.timeline.intervals import FOREVER, IntervalSet, Span, to_ns
 from fenceline.judge.timeline.outage_bounds import RequestIndex, begin_error_ns, end_error_ns
 from fenceline.judge.timeline.registers import OK, READ, WRITE, operations_of
 from fenceline.judge.timeline.requests import (
@@ -28,6 +28,7 @@ from fenceline.judge.timeline.requests import (
     outage_gaps,
 )
 from fenceline.model.event import Request
+from fenceline.model.topology import Topology
 
 #: Good replies end an outage only if they continue for this long.
 STEADY_NS = SECOND // 2
@@ -65,13 +66,19 @@ class Downtime:
         return self.span.widened(-self.begin_error_ns, -self.end_error_ns)
 
 
+def steady_ns(topology: Topology, service: str) -> int:
+    """Return for how long good replies must continue to show that ``service`` is back. Sparse probes need longer."""
+    interval_s = max(topology.probe_interval or 0.0, topology.services[service].probe_interval_s or 0.0)
+    return min(max(STEADY_NS, to_ns(interval_s / UNSTEADY_SHARE)), RECOVERED_AFTER_NS)
+
+
 @once_per_run
 def downtime(history: History, service: str, *kinds: str) -> list[Downtime]:
     """Return the outages and degraded periods of the requests of ``kinds`` to ``service``, disjoint and in order."""
     outages = _joined(down for kind in kinds for down in _full_outages(history, service, kind))
     spans = [down.span for down in outages]
     streams = [_Stream(history, counted_requests(history, service, kind), spans) for kind in kinds]
-    return sorted([*outages, *_degraded_periods(history, streams, spans)], key=lambda down: down.span)
+    return sorted([*outages, *_degraded_periods(history, service, streams, spans)], key=lambda down: down.span)
 
 
 def gap_downtime(history: History, requests: list[Request]) -> Iterator[Downtime]:
@@ -165,7 +172,9 @@ class _Stream:
         return lost / max(sent, 1), lost
 
 
-def _degraded_periods(history: History, streams: list[_Stream], outages: list[Span]) -> Iterator[Downtime]:
+def _degraded_periods(
+    history: History, service: str, streams: list[_Stream], outages: list[Span]
+) -> Iterator[Downtime]:
     """Yield the times outside ``outages`` in which some requests failed, with the share of the worse stream."""
     periods = [period for stream in streams for period in stream.periods()]
     edges_ns = sorted({ns for period in periods for ns in (period.start_ns, period.end_ns)})
@@ -179,7 +188,7 @@ def _degraded_periods(history: History, streams: list[_Stream], outages: list[Sp
         share, lost = max(stream.failures(span) for stream in streams)
         if lost:
             is_last = span is pieces[-1] and all(outage < span for outage in outages[-1:])
-            is_open = is_last and share >= UNSTEADY_SHARE and quiet_ns < STEADY_NS
+            is_open = is_last and share >= UNSTEADY_SHARE and quiet_ns < steady_ns(history.topology, service)
             # The requests are a sample: allow for one more lost request, and two binomial standard deviations.
             error_ns = round(span.length_ns * share / lost * (1 + 2 * sqrt(lost * (1 - share))))
             yield Downtime(span, end_error_ns=error_ns, is_over=not is_open, failed_share=share)
