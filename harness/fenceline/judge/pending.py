@@ -491,7 +491,7 @@ def _relapses(history: History) -> Iterator[PendingItem]:
         incident = incidents(history, name)[-1]
         counted, limit_s = counted_downtime(history, incident), budget_s(history, incident)
         is_counted = any(span.start_ns >= relapses[-1].start_ns for span in counted.spans)
-        if is_counted and counted.seconds - counted.error_s <= limit_s:
+        if is_counted and counted.seconds <= limit_s + min(counted.error_s, limit_s):
             due_ns = incident.start_ns + to_ns(2 * limit_s / UNSTEADY_SHARE)  # twice, for the error bound
             yield PendingItem(f"{name}, which keeps failing requests", due_ns, ended_by=DIRECT)
 
@@ -503,6 +503,7 @@ def recoveries_in_progress(history: History) -> Iterator[PendingItem]:
     """
     if any(expectation.invariant == "failover budget" for expectation in history.of(Expectation)):
         return
+    yield from _relapses(history)
     for name in history.topology.services:
         for incident in _open_incidents(history, name):
             due_ns = max(_next_steps_ns(history, incident)) + to_ns(detection_s(history.topology))

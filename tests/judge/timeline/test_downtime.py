@@ -4,10 +4,12 @@ from __future__ import annotations
 
 import pytest
 
+from fenceline.judge.timeline.downtime import downtime
+from fenceline.judge.timeline.history import History
 from fenceline.model.common_impacts import services_slowed
 from fenceline.model.impact import Impact
 from fenceline.model.verdict import Verdict
-from tests.judge.logs import SAN, A, B, Log
+from tests.judge.logs import SAN, A, B, Log, topology
 
 PASS, FAIL, UNKNOWN = Verdict.PASS, Verdict.FAIL, Verdict.UNKNOWN
 
@@ -116,3 +118,12 @@ def test_failing_writes_are_judged_like_failing_probes(case, has_fault, fails, r
         log.append(1 + number / 20, number, A, ok=not fails(1 + number / 20))
     result = log.end(45).check("failover budget")
     assert (result.verdict, reason in result.reason) == (FAIL if reason else PASS, True), result.reason
+
+
+def test_every_twelfth_of_sparse_probes_failing_is_one_open_degraded_period():
+    """As outages of their own, the failures would have an error bound as large as their sum."""
+    log = Log(topology().model_copy(update={"probe_interval": 0.1})).baseline().ready(0.5)
+    for number in range(1, 600):
+        log.request(number / 10, 0.004, number % 12 > 0, A)
+    (down,) = downtime(History(log.end(60).events, log.topology), "web", "reply")
+    assert down.failed_share == pytest.approx(1 / 12, abs=0.01) and not down.is_over

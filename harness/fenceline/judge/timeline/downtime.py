@@ -97,10 +97,11 @@ def _full_outages(history: History, service: str, kind: str) -> list[Downtime]:
     """Return the gaps that are long, or far from all others. A series of short gaps is a degraded period."""
     gaps = list(gap_downtime(history, counted_requests(history, service, kind)))
     pauses_ns = [FOREVER, *(after.span.start_ns - before.span.end_ns for before, after in pairwise(gaps)), FOREVER]
+    far_ns = max(SLOW_NS, steady_ns(history.topology, service))
     full = (
         gap
         for gap, around_ns in zip(gaps, pairwise(pauses_ns), strict=False)
-        if gap.span.length_ns > LONG_GAP_NS or min(around_ns) > SLOW_NS
+        if gap.span.length_ns > LONG_GAP_NS or min(around_ns) > far_ns
     )
     if kind == ROUTED:  # the register workload does not pass the router
         return list(full)
