@@ -180,3 +180,9 @@ provisioning by script, sweep and --keep-on-failure: >-
 features/storage/ha_nfs.feature::test_killed_nfs_server_threads_are_restarted_in_place: >-
   false alarm: a request that waited for the restart was sent while no node had the VIP, and the step took its reply for
   another node's. Fixed.
+features/known_bad/field.feature::test_an_interface_that_was_down_comes_back_with_a_vip_that_has_moved: >-
+  scenario error: with the VIP on two nodes, half of the requests keep failing. Earlier runs ended too soon to show that.
+  The scenario now declares this outage.
+features/known_bad/mysql_haresources.feature::test_both_nodes_become_primary_when_heartbeat_and_replication_are_cut: >-
+  scenario error: with the VIP on two nodes, an eighth of the writes keep failing. Earlier runs ended too soon to show
+  that. The scenario now declares this outage.

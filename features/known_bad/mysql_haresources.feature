@@ -10,6 +10,7 @@ Feature: MySQL pair without STONITH
     And the invariant "one instance" is expected to be violated
     And the invariant "fence before takeover" is expected to be violated
     And the invariant "durability" is expected to be violated
+    And an outage of "mysql" is expected: its address is on two nodes
     When 50 records have been acknowledged by "mysql" within 30 seconds
     And the storage network of the active node is cut
     And the heartbeat network of the active node is cut
