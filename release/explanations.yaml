@@ -35,8 +35,8 @@ haproxy-keepalived 6: >-
   true finding: without fencing, a standby whose cables were cut had the address for 0.7 s, until it noticed the loss of its
   link. No client could reach it.
 haproxy-keepalived 7: >-
-  true finding: the master's link flapped too fast for keepalived to hand the address over, and most requests failed for 25
-  s.
+  true finding: the master's link flapped too fast for keepalived to hand the address over, and half of the requests failed for
+  25 s. The first result was FAIL. The repeat is UNKNOWN, because the error bounds of 38 short periods add up.
 haproxy-keepalived 8: >-
   true finding: in the baseline. Without fencing, a director that gets no CPU time falls silent, but keeps the address.
 ha-nfs 9: >-
@@ -93,13 +93,18 @@ mysql-iscsi 4: >-
 pgsql-iscsi 3: >-
   true finding: a short storage outage made the start fail on both nodes. The cluster tried again only after its
   failure-timeout, which is longer than the budget.
+pgsql-patroni 0: >-
+  true finding: Patroni demoted the primary twice at once, and one of the two restarts failed. It promoted the node again and
+  served clients, but never reported it as running, and tried for six minutes to assign a synchronous standby.
 pgsql-patroni 1: >-
   true finding: when the primary's clock was set back by 60 s, Patroni's loop slept for that long, and the watchdog reset
-  the node.
+  the node. In the repeat, the step forward had already cost the primary its address, as in pgsql-patroni 6.
 pgsql-patroni 4: >-
   harness error: Patroni refused to end its pause on a member that had only just resumed, and Fenceline did not try again.
   It does now.
   The replay is over budget: the failover came 64 s after a replica's clock was set back by 60 s, as in pgsql-patroni 1.
+pgsql-patroni 6: >-
+  true finding: when the primary's clock jumped forward by 60 s, its health check failed, and it dropped the address for 4.6 s.
 pgsql-patroni 11: >-
   true finding: while the primary's clock jumped by 120 s, its health check failed, and it dropped the address for 4.6 s.
 pgsql-patroni 15: >-

@@ -127,3 +127,14 @@ def test_every_twelfth_of_sparse_probes_failing_is_one_open_degraded_period():
         log.request(number / 10, 0.004, number % 12 > 0, A)
     (down,) = downtime(History(log.end(60).events, log.topology), "web", "reply")
     assert down.failed_share == pytest.approx(1 / 12, abs=0.01) and not down.is_over
+
+
+@pytest.mark.xfail(strict=True, raises=AssertionError, reason="UNKNOWN: the error bounds of many short periods add up")
+def test_a_flapping_link_that_certainly_exceeds_the_budget_fails():
+    """Every third gap is long enough to be an outage, and cuts the degraded period."""
+    log = Log().baseline().ready(1).fault(5, "a fault", A, impact=Impact(lost=frozenset({"real"})))
+    for step in range(1200):
+        is_good = not 100 <= step < 720 or step % 10 >= (4 if step // 10 % 3 else 6)
+        log.request(1 + step / 20, 0.004, is_good, A if is_good else None)
+    result = log.end(61).check("failover budget")
+    assert result.verdict is FAIL, result.reason
