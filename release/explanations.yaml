@@ -26,6 +26,9 @@ apache-iscsi 10: >-
 apache-iscsi 13: >-
   true finding: Pacemaker was stopped on a node that had just joined. The DC waited 80 s for a lost probe, recorded it as
   failed, and restarted the healthy service.
+gfs2-iscsi 14: >-
+  true finding: Corosync was killed on the survivor of a fencing. When quorum was back, its controller needed 16 s to join
+  while pacemaker-execd was unresponsive. The node then asked to be fenced, and only after that was the file system mounted.
 gfs2-iscsi 15: >-
   true finding: a hung node resumed before its dead fence device answered. When the two halves merged, it fenced the healthy
   node.
@@ -125,8 +128,8 @@ web-ipv6 2: >-
   true finding: Corosync exited because it could open no files while it started, and nothing started it again.
 web-iscsi 4: >-
   false alarm: a fault made the standby 20 times slower, and the fenced node was back before it had begun the takeover. The
-  first fix missed the repetition by 0.03 s. That check is now UNKNOWN. The episode still fails, rightly, for its 31.3 s of
-  downtime against a budget of 30 s.
+  first fix missed the repetition by 0.03 s. The episode is now UNKNOWN: its downtime is 1.3 s over the budget, and the
+  standby was slowed for 2.9 s of it.
 web-iscsi 13: >-
   true finding: Corosync resumed just after its node was declared lost, and that node won the fence race.
 web-iscsi-3 4: >-
