@@ -90,6 +90,9 @@ mysql-drbd-heartbeat 14: >-
 mysql-drbd-heartbeat 15: >-
   true finding: MariaDB died when the last replica's disk failed. Heartbeat does not monitor its resources, so nothing
   restarted it.
+mariadb-galera 10: >-
+  true finding: a second node was fenced while the first was still rejoining, and the third became non-Primary. Pacemaker had
+  quorum, but kept waiting for the promotion of the joiner.
 mysql-iscsi 4: >-
   true finding: the start had failed on one node when the other was shut down. The cluster tried again only after its
   failure-timeout, too late for the budget.
