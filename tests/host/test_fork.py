@@ -7,6 +7,7 @@ import os
 import signal
 import subprocess
 import sys
+import threading
 
 import pytest
 
@@ -85,3 +86,23 @@ def test_a_busy_child_dies_with_its_parent():
         pid = int(parent.stdout.readline())
         parent.kill()
     assert process.wait_exit(pid, WAIT_TIMEOUT_S)
+
+
+def test_ctrl_c_that_another_thread_receives_interrupts_the_child():
+    """Like a signal just before the read, it does not wake the waiting parent."""
+
+    def serve(_):
+        try:
+            process.wait_exit(os.getppid(), 5)
+        except KeyboardInterrupt:
+            return "judged"
+
+    child = ForkedProcess(serve)
+    previous = signal.signal(signal.SIGUSR1, signal.default_int_handler)
+    try:
+        with pytest.raises(KeyboardInterrupt) as caught:
+            threading.Timer(1, signal.raise_signal, [signal.SIGUSR1]).start()
+            child.call()
+    finally:
+        signal.signal(signal.SIGUSR1, previous)
+    assert getattr(caught.value, "result", None) == "judged"

@@ -103,7 +103,8 @@ class ForkedProcess:
         try:
             with contextlib.suppress(OSError):  # the child is dead, which the next read shows
                 self._connection.send(request)
-            self._connection.poll(None)
+            while not self._connection.poll(0.5):
+                pass  # a signal does not end the wait if it came just before, or went to another thread
             with uninterrupted():
                 answer = self._receive()
         except BaseException as interrupt:
