@@ -10,6 +10,7 @@ from pathlib import Path
 
 import pytest
 
+from fenceline.machines.reaper import reap
 from tests.chaos.workers.remote_scenarios_helpers import FAILS, PATIENT
 from tests.fakecluster import ROOT
 from tests.plugin_helpers import CONFTEST, session
@@ -45,6 +46,11 @@ FEATURE = """
 IMPATIENT = """
 import fenceline.chaos.workers.fleet
 fenceline.chaos.workers.fleet._SCHEDULER_TIMEOUT_S = 0.5
+"""
+
+KILLED = """
+import os, signal, fenceline.chaos.workers.remote_scenarios
+fenceline.chaos.workers.remote_scenarios.pack_project = lambda root: os.kill(os.getpid(), signal.SIGKILL)
 """
 
 
@@ -101,6 +107,14 @@ def test_scenarios_run_on_workers_and_are_reported_locally(tmp_path, scheduler, 
 def test_a_usage_error_is_one_message(tmp_path, monkeypatch, options, message):
     done = session(tmp_path, FAILS, options=options, conftest=CONFTEST + IMPATIENT)
     assert done.code == pytest.ExitCode.USAGE_ERROR and message in done.output and "Traceback" not in done.output
+
+
+@pytest.mark.xfail(strict=True, raises=AssertionError, reason="only the temporary folders of clusters are in a journal")
+def test_reap_removes_the_temporary_folder_of_a_killed_session(tmp_path, monkeypatch, scheduler):
+    monkeypatch.setenv("TMPDIR", str(tmp_path))
+    session(tmp_path, FAILS, options=("--fenceline-scheduler", scheduler), conftest=CONFTEST + KILLED)
+    reap(tmp_path / "state/journal")
+    assert not list(tmp_path.glob("fenceline-*"))
 
 
 def test_a_worker_gets_only_the_text_files_of_the_project(tmp_path):
