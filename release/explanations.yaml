@@ -42,6 +42,9 @@ haproxy-keepalived 7: >-
   25 s. The first result was FAIL. The repeat is UNKNOWN, because the error bounds of 38 short periods add up.
 haproxy-keepalived 8: >-
   true finding: in the baseline. Without fencing, a director that gets no CPU time falls silent, but keeps the address.
+ha-nfs 1: >-
+  true finding: pacemakerd gave up on a controller that kept dying, and did not restart it when the killing ended. As in
+  web-iscsi-sbd 10, the healthy node took its peer for pending, and blocked all starts instead of fencing it.
 ha-nfs 9: >-
   true finding: as in apache-iscsi 10, the service moved to a node that had no ping attribute yet.
 kvm-machines 7: >-
@@ -145,7 +148,7 @@ web-iscsi-qdevice 11: >-
   true finding: as services-3 4. The stop of a hung nginx left its port open.
 web-iscsi-sbd 1: >-
   true finding: the membership split while Pacemaker started on a node. That node started the service without fencing its
-  peer. The baseline has this defect for another topology.
+  peer. The baseline has this defect for another topology. In the repeat it fenced its peer first.
 web-iscsi-sbd 10: >-
   true finding: SBD aborted its start on the standby while the storage was off. With Corosync but no Pacemaker on that node,
   the other one blocked all starts.
