@@ -277,3 +277,21 @@ def test_valid_configuration_is_unconfirmed(systemd_cluster):
         systemd_cluster.faults.inject(make_fault("configuration-spoilt", node=NODE, service="web"))
     with pytest.raises(FaultError, match="no service 'mail' in web-iscsi"):
         systemd_cluster.faults.inject(make_fault("configuration-spoilt", node=NODE, service="mail"))
+
+
+def test_a_fencing_at_the_first_stop_does_not_confirm_an_interrupted_start(systemd_cluster):
+    session = systemd_cluster.sessions[NODE]
+    obey = session.answer
+
+    def is_fenced_and_then_ignores_the_stop(command):
+        status = obey(command)
+        if "--no-block start" in command:
+            systemd_cluster.machines[NODE].power_off()
+            systemd_cluster.machines[NODE].start()
+            systemd_cluster.clock.sleep(1)
+            systemd_cluster.deaf.add(NODE)
+        return status
+
+    session.answer = is_fenced_and_then_ignores_the_stop
+    with pytest.raises(FaultError, match="to stop"):
+        systemd_cluster.faults.inject(make_fault("start-interrupted", node=NODE))

@@ -332,6 +332,7 @@ class StartInterrupted(OnNode, _SoftwareFault):
     heal_steps: ClassVar[tuple[StepText, ...]] = STARTED_AGAIN
 
     def inject(self, cluster: ClusterHandle) -> None:
+        since_ns = cluster.clock.now_ns()
         _systemctl(cluster, self.targets, "stop")
         wait_stopped(cluster, self.targets)
         units, main_daemon = _software_of(cluster.topology, self.node)
@@ -343,6 +344,8 @@ class StartInterrupted(OnNode, _SoftwareFault):
             within=120,
         )
         _systemctl(cluster, self.targets, "stop")
+        if lost_power_since(cluster, self.node, since_ns):
+            wait_stopped(cluster, self.targets)  # `confirm` would take the fencing at the first stop for this one
 
 
 @fault
