@@ -123,6 +123,23 @@ def test_healing_waits_while_a_later_fault_keeps_the_machine_off(context, tickle
     assert running == [waits]
 
 
+@pytest.mark.parametrize(("duration", "running_when_healed"), [({}, []), ({"for": 60}, [True])])
+def test_the_end_of_the_schedule_heals_only_guests_with_power(
+    context, tickle, monkeypatch, duration, running_when_healed
+):
+    """Regression: a node that was to stay off came back, which cut the outage short."""
+    for method in ("confirm", "confirm_healed"):
+        monkeypatch.setattr(FAULTS["power-off"], method, lambda *_: {})
+    running = []
+    monkeypatch.setattr(FAULTS["tickle"], "heal", lambda _, cluster: running.append(cluster.is_running(A)))
+    actions = (
+        {"fault": "tickle", "with": {"node": A}, "at": 0, "for": 1},
+        {"fault": "power-off", "with": {"node": A}, "at": 0.5} | duration,
+    )
+    ScheduleExecutor(context, schedule(*actions, length=2)).run()
+    assert running == running_when_healed
+
+
 @pytest.mark.parametrize(("heals_all", "left"), [(False, [A]), (True, [])])
 def test_an_action_without_a_duration_stays_active_unless_all_are_healed(context, tickle, heals_all, left):
     ScheduleExecutor(

@@ -70,6 +70,7 @@ class ScheduleExecutor:
     _second: int = 0  # the timed actions before it have their threads
     _threads: list[Task] = field(default_factory=list)
     _armed: list[AnchoredAction] = field(default_factory=list)
+    _awaiting_power: list[ActiveFault] = field(default_factory=list)  # at the end of the schedule
     _lock: threading.Lock = field(default_factory=threading.Lock)
 
     def __post_init__(self) -> None:
@@ -191,6 +192,8 @@ class ScheduleExecutor:
         hung = [thread.name for thread in self._threads if thread.is_alive]
         if hung:
             raise ClusterError(f"an action of the schedule did not end: {'; '.join(hung)}")
+        for active in sorted(self._awaiting_power, key=lambda active: -active.id):
+            self._heal(active)
 
     def _execute_guarded(self, number: int, action: Action) -> None:
         try:
@@ -214,13 +217,18 @@ class ScheduleExecutor:
         self._finished.wait(self.schedule.length if seconds is None else seconds)
         while self.context.cluster.faults.awaits_power(active):
             if self._finished.wait(_POWER_POLL_S):
-                break
-        if not self._should_heal:
+                self._awaiting_power.append(active)
+                return
+        self._heal(active)
+
+    def _heal(self, active: ActiveFault) -> None:
+        # Healing inside a guest switches it on, which would end the later fault and its outage.
+        if not self._should_heal or self.context.cluster.faults.awaits_power(active):
             return
         try:
             self.context.cluster.faults.heal(active)
         except FencelineError as error:  # It is logged, and healing is tried again at the end.
-            self.context.progress(f"  {action.fault}: not healed yet: {error.message}")
+            self.context.progress(f"  {active.fault.name}: not healed yet: {error.message}")
 
     def _prepare(self, action: Action) -> tuple[Any | None, str]:
         """Return (the fault of ``action``, ""), or (None, why it is skipped).
