@@ -96,12 +96,18 @@ mysql-drbd-heartbeat 15: >-
 mariadb-galera 10: >-
   true finding: a second node was fenced while the first was still rejoining, and the third became non-Primary. Pacemaker had
   quorum, but kept waiting for the promotion of the joiner.
+mysql-iscsi 3: >-
+  false alarm: a node left cleanly 0.2 s after its booting peer had joined it in Corosync. Pacemaker there had never seen
+  it, and rightly fenced it at startup. The judge goes by Corosync's membership. This is not fixed, and has an xfail test.
 mysql-iscsi 4: >-
   true finding: the start had failed on one node when the other was shut down. The cluster tried again only after its
   failure-timeout, too late for the budget.
+orders-drbd 0: >-
+  true finding: both controllers were killed in turn, and Pacemaker deleted both promotion scores from the CIB. It then
+  demoted the healthy primary, and promoted no node until a later fault got that one fenced.
 pgsql-iscsi 3: >-
   true finding: a short storage outage made the start fail on both nodes. The cluster tried again only after its
-  failure-timeout, which is longer than the budget.
+  failure-timeout, which is longer than the budget. In the repeat the service was back 28 s sooner.
 pgsql-patroni 0: >-
   true finding: Patroni demoted the primary twice at once, and one of the two restarts failed. It promoted the node again and
   served clients, but never reported it as running, and tried for six minutes to assign a synchronous standby.
@@ -123,13 +129,14 @@ services-3 4: >-
   true finding: in the baseline. The nginx agent leaves the workers of a hung nginx running with the port open.
 web-bond 6: >-
   true finding: all three nodes lost quorum for a moment, and one was then shut down. With wait_for_all, the other two
-  waited for it.
+  waited for it. A harness error cut the outage short: healing an earlier fault switched that node on. That is fixed.
 web-bond 11: >-
   true finding: while Corosync kept forming memberships, a node without quorum stayed in S_INTEGRATION for 17 s, and SBD did
   not reset it. The others assumed after 10 s that it had fenced itself.
 web-bond 14: >-
   true finding: as apache-iscsi 10. While no node reached the ping target, the service moved to a node that had no ping
-  attribute yet.
+  attribute yet. One repeat also had a second fencing, which was a harness error: start-interrupted did not wait for its
+  last stop. That is fixed.
 web-ipv6 2: >-
   true finding: Corosync exited because it could open no files while it started, and nothing started it again.
 web-iscsi 4: >-

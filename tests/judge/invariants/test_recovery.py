@@ -374,6 +374,13 @@ def test_a_fencing_after_the_simulation_stalled_a_guest_is_undecided():
     assert judged("pgsql-paf-with-a-node-health-check-*-06d5e8").verdict is UNKNOWN
 
 
+@pytest.mark.xfail(strict=True, raises=AssertionError, reason="a peer counts as known as soon as Corosync has seen it")
+def test_a_peer_that_left_before_pacemaker_saw_it_may_be_fenced():
+    """node1 boots, and is in a membership with node2 for the last 0.2 s of node2's clean shutdown."""
+    results = judged("startup-fencing-after-a-brief-membership").results
+    assert {result.check: result.verdict for result in results}["fenced only for cause"] is not FAIL
+
+
 @pytest.mark.parametrize(("links", "verdict"), [([["heartbeat", "node1", "node3"]], PASS), ([], FAIL)])
 def test_only_a_member_on_a_lossy_link_may_lose_quorum_and_stop_its_service(links, verdict):
     events, services = runs.load(next(runs.RUNS.glob("cases/services-3-chaos-network-*")))
