@@ -108,8 +108,18 @@ def test_actions_are_injected_and_healed_on_time(context, tickle):
     assert executor.confirmed == 2 and not context.cluster.faults.active
 
 
-@pytest.mark.parametrize(("off", "waits"), [(A, True), (B, False)])
-def test_healing_waits_while_a_later_fault_keeps_the_machine_off(context, tickle, monkeypatch, off, waits):
+@pytest.mark.parametrize(
+    ("off", "duration", "running_at_heal"),
+    [
+        pytest.param(A, {"for": 2}, [True], id="same node"),
+        pytest.param(B, {"for": 2}, [False], id="other node"),
+        pytest.param(A, {"for": 60}, [True], id="off until the schedule ends"),
+        pytest.param(A, {}, [], id="stays off"),
+    ],
+)
+def test_healing_waits_while_a_later_fault_keeps_the_machine_off(
+    context, tickle, monkeypatch, off, duration, running_at_heal
+):
     """Healing inside a guest switches it on, as in the corpus's run cases/services-3-chaos-everything-b69777."""
     for method in ("confirm", "confirm_healed"):
         monkeypatch.setattr(FAULTS["power-off"], method, lambda *_: {})
@@ -117,27 +127,10 @@ def test_healing_waits_while_a_later_fault_keeps_the_machine_off(context, tickle
     monkeypatch.setattr(FAULTS["tickle"], "heal", lambda _, cluster: running.append(cluster.is_running(off)))
     actions = (
         {"fault": "tickle", "with": {"node": A}, "at": 0, "for": 1},
-        {"fault": "power-off", "with": {"node": off}, "at": 0.5, "for": 2},
+        {"fault": "power-off", "with": {"node": off}, "at": 0.5} | duration,
     )
-    ScheduleExecutor(context, schedule(*actions)).run()
-    assert running == [waits]
-
-
-@pytest.mark.parametrize(("duration", "running_when_healed"), [({}, []), ({"for": 60}, [True])])
-def test_the_end_of_the_schedule_heals_only_guests_with_power(
-    context, tickle, monkeypatch, duration, running_when_healed
-):
-    """Regression: a node that was to stay off came back, which cut the outage short."""
-    for method in ("confirm", "confirm_healed"):
-        monkeypatch.setattr(FAULTS["power-off"], method, lambda *_: {})
-    running = []
-    monkeypatch.setattr(FAULTS["tickle"], "heal", lambda _, cluster: running.append(cluster.is_running(A)))
-    actions = (
-        {"fault": "tickle", "with": {"node": A}, "at": 0, "for": 1},
-        {"fault": "power-off", "with": {"node": A}, "at": 0.5} | duration,
-    )
-    ScheduleExecutor(context, schedule(*actions, length=2)).run()
-    assert running == running_when_healed
+    ScheduleExecutor(context, schedule(*actions, length=5)).run()
+    assert running == running_at_heal
 
 
 @pytest.mark.parametrize(("heals_all", "left"), [(False, [A]), (True, [])])

@@ -345,7 +345,7 @@ class StartInterrupted(OnNode, _SoftwareFault):
         )
         _systemctl(cluster, self.targets, "stop")
         if lost_power_since(cluster, self.node, since_ns):
-            wait_stopped(cluster, self.targets)  # `confirm` would take the fencing at the first stop for this one
+            wait_stopped(cluster, self.targets)  # `confirm` does not wait for a node that has been fenced
 
 
 @fault
