@@ -9,6 +9,7 @@ from __future__ import annotations
 import itertools
 import os
 import shutil
+import signal
 import stat
 import subprocess
 import sys
@@ -22,7 +23,7 @@ import pytest
 from fenceline.core.clock import HOST_CLOCK
 from fenceline.core.errors import MachineError
 from fenceline.host import process, rootless
-from fenceline.journal.journal import Journal
+from fenceline.journal.journal import Journal, open_entries
 from fenceline.machines.protocol import DriverContext, Power
 from fenceline.machines.uml.driver import UmlDriver
 from fenceline.machines.virtual.clock import VirtualClock
@@ -251,6 +252,33 @@ def rig(request, tmp_path):
         # The next test's machine has the same name, and does not know about this one.
         environment.until(lambda: not environment.machine.host.connection.listAllDomains())
     environment.close_stream()
+
+
+@pytest.mark.parametrize("rig", ["uml", "libvirt", "virtual"], indirect=True)
+@pytest.mark.parametrize("operation", ["start", "power_off"])
+def test_ctrl_c_while_the_power_changes_leaves_nothing_to_reap(rig, operation, monkeypatch):
+    journal = rig.machine.context.journal
+    before = open_entries(journal.path)
+    if operation == "power_off":
+        rig.start()
+    owner, name = (journal, "_write") if operation == "start" else (rig.machine, "_cut_power")
+    original = getattr(owner, name)
+
+    def interrupted(*arguments):
+        setattr(owner, name, original)
+        result = original(*arguments)
+        signal.raise_signal(signal.SIGTERM)
+        return result
+
+    monkeypatch.setattr(owner, name, interrupted)
+    handler = signal.signal(signal.SIGTERM, signal.default_int_handler)
+    try:
+        with pytest.raises(KeyboardInterrupt):
+            getattr(rig.machine, operation)()
+    finally:
+        signal.signal(signal.SIGTERM, handler)
+    rig.machine.power_off()
+    assert [entry for entry in open_entries(journal.path) if entry.id not in journal.undone] == before
 
 
 def test_a_machine_is_off_until_it_is_started(rig):

@@ -7,6 +7,7 @@ import threading
 
 from fenceline.core.clock import Flag
 from fenceline.core.errors import FencelineError, HostError, MachineError
+from fenceline.core.interrupts import uninterrupted
 from fenceline.machines.boot_delay import BootDelay
 from fenceline.machines.console import FileTail, shutdown_reason
 from fenceline.machines.image.guest_image import GuestImage
@@ -91,7 +92,7 @@ class MachineBase:
                 self._start()
 
     def power_off(self, why: str = "power_off") -> int:
-        with self.lock:
+        with self.lock, uninterrupted():  # the teardown would skip a machine that is only half off
             self._boot_delay.cancel()
             return self._record_power_off(why, self._cut_power()) if self._has_power() else self._stopped_at_ns
 

@@ -21,6 +21,7 @@ import libvirt
 
 from fenceline.core.clock import HOST_CLOCK
 from fenceline.core.errors import HostError, MachineError
+from fenceline.core.interrupts import uninterrupted
 from fenceline.core.wait import Deadline
 from fenceline.host import process
 from fenceline.host.sandbox import Sandbox, program_pid
@@ -182,7 +183,8 @@ class LibvirtMachine(MachineBase):
             launcher = host.daemon.qemu_pid(self.domain_name)
             boot.pid = program_pid(launcher)
             boot.started = process.start_time(boot.pid)
-            entries.append(journal.begin("process", pid=boot.pid, start_time=boot.started, group=False))
+            with uninterrupted():
+                entries.append(journal.begin("process", pid=boot.pid, start_time=boot.started, group=False))
             threading.Thread(target=self._watch, args=(boot, launcher), name=f"qemu-{self.name}", daemon=True).start()
 
     def _create_when_name_is_free(self, create: Callable[[], libvirt.virDomain]) -> libvirt.virDomain:

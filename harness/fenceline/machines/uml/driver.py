@@ -11,6 +11,7 @@ import threading
 from pathlib import Path
 
 from fenceline.core.errors import HostError, MachineError
+from fenceline.core.interrupts import uninterrupted
 from fenceline.core.places import search_path
 from fenceline.guest.common_setup import add_modprobe_stub
 from fenceline.guest.seed import SeedDisk
@@ -127,7 +128,8 @@ class UmlMachine(MachineBase):
             os.close(write_end)
         self._agent_fd = read_end
         pid = self._process.pid
-        self._entry = self.context.journal.begin("process", pid=pid, start_time=process.start_time(pid), group=True)
+        with uninterrupted():
+            self._entry = self.context.journal.begin("process", pid=pid, start_time=process.start_time(pid), group=True)
         self.emit("power.on", stamp_ns)
         threading.Thread(target=self._watch, args=(self._process,), daemon=True, name=f"uml-{self.name}").start()
 

@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING, cast
 
 from fenceline.core.clock import SECOND
 from fenceline.core.errors import FencelineError, MachineError, Timeout
+from fenceline.core.interrupts import uninterrupted
 from fenceline.core.wait import poll_until
 from fenceline.guest.seed import SeedDisk
 from fenceline.host import process
@@ -131,9 +132,10 @@ class VirtualMachine(MachineBase):
 
     def _note_in_journal(self) -> None:
         if (pid := self._kernel.pid) is not None:
-            self._entry = self.context.journal.begin(
-                "process", pid=pid, start_time=process.start_time(pid), group=self._kernel.leads_group
-            )
+            with uninterrupted():
+                self._entry = self.context.journal.begin(
+                    "process", pid=pid, start_time=process.start_time(pid), group=self._kernel.leads_group
+                )
 
     def leave_template(self, folder: Path, consoles: Path) -> None:
         """See ``protocol.ForksMachines``."""
