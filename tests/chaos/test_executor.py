@@ -19,6 +19,7 @@ from fenceline.chaos.schedule import SCHEDULE_FILE, ScheduleError, load_schedule
 from fenceline.core.errors import ClusterError, FaultError
 from fenceline.core.progress import Progress
 from fenceline.faults.base import FAULTS, OnNode, fault
+from fenceline.faults.node import switch_on
 from fenceline.judge.check_results import Tally
 from fenceline.judge.evidence import _judge_chaos, _judge_faults
 from fenceline.judge.timeline.history import History
@@ -131,6 +132,43 @@ def test_healing_waits_while_a_later_fault_keeps_the_machine_off(
     )
     ScheduleExecutor(context, schedule(*actions, length=5)).run()
     assert running == running_at_heal
+
+
+@pytest.mark.parametrize(("stage", "target"), [("inject", A), ("heal", A), ("heal", B)])
+@pytest.mark.parametrize(("duration", "healed"), [({}, set()), ({"for": 2}, {"1", "2"})])
+def test_a_fault_that_is_cut_short_by_a_power_cut_does_not_end_it(
+    context, tickle, monkeypatch, stage, target, duration, healed
+):
+    """Regression: the node came back and ended an outage that the cluster could not end, which gave PASS."""
+
+    def lose_connection(_, cluster):
+        monkeypatch.setattr(FAULTS["tickle"], "heal", lambda _, cluster: switch_on(cluster, A))
+        cluster.clock.sleep(1)
+        raise FaultError("the connection was lost")
+
+    for method in ("confirm", "confirm_healed"):
+        monkeypatch.setattr(FAULTS["power-off"], method, lambda *_: {})
+    monkeypatch.setattr(FAULTS["tickle"], stage, lose_connection)
+    actions = (
+        {"fault": "tickle", "with": {"node": target}, "at": 0, "for": 0.1},
+        {"fault": "power-off", "with": {"node": A}, "at": 0.5} | duration,
+    )
+    ScheduleExecutor(context, schedule(*actions, length=5)).run()
+    assert {data["id"] for data in event_data(context, "fault.healed")} == healed
+    assert context.cluster.is_running(A) is bool(duration)
+
+
+def test_healing_waits_for_an_older_fault_that_cuts_the_power_later(context, tickle, monkeypatch):
+    for method in ("confirm", "confirm_healed"):
+        monkeypatch.setattr(FAULTS["power-off-several"], method, lambda *_: {})
+    monkeypatch.setattr(FAULTS["tickle"], "heal", lambda _, cluster: switch_on(cluster, A))
+    actions = (
+        {"fault": "power-off-several", "with": {"nodes": [B, A], "interval": 1}, "at": 0},
+        {"fault": "tickle", "with": {"node": A}, "at": 0.5, "for": 1},
+    )
+    ScheduleExecutor(context, schedule(*actions, length=3)).run()
+    assert not context.cluster.is_running(A)
+    assert not context.cluster.faults.heal_all() and not event_data(context, "fault.unhealed")
 
 
 @pytest.mark.parametrize(("heals_all", "left"), [(False, [A]), (True, [])])

@@ -215,14 +215,26 @@ class ScheduleExecutor:
         if seconds is None and not self.heals_all:
             return
         self._finished.wait(self.schedule.length if seconds is None else seconds)
-        while self.context.cluster.faults.awaits_power(active):
+        self._heal_when_powered(active)
+
+    def _heal_when_powered(self, active: ActiveFault) -> None:
+        """Heal ``active``. Wait while another fault keeps its machine off, even if that begins during the healing."""
+        cluster = self.context.cluster
+
+        def must_wait() -> bool:
+            # An attempt that has failed may have needed any machine.
+            needed = cluster.machines if active.should_end else ()
+            return cluster.faults.awaits_power(active) or any(map(cluster.faults.keeping_off, needed))
+
+        self._heal(active)
+        while not active.healed and must_wait():
             if self._finished.wait(_POWER_POLL_S):
                 self._awaiting_power.append(active)
                 return
-        self._heal(active)
+            if not must_wait():
+                self._heal(active)
 
     def _heal(self, active: ActiveFault) -> None:
-        # Healing inside a guest switches it on, which would end the later fault and its outage.
         if not self._should_heal or self.context.cluster.faults.awaits_power(active):
             return
         try:
@@ -280,8 +292,7 @@ class ScheduleExecutor:
             for leftover in [
                 candidate for candidate in faults.active if candidate.id not in earlier_ids and candidate.fault is fault
             ]:
-                with contextlib.suppress(FencelineError):  # It is logged, and healing is tried again at the end.
-                    faults.heal(leftover)
+                self._heal_when_powered(leftover)
             return None
         with self._lock:
             self.confirmed += 1

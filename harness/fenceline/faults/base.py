@@ -242,6 +242,7 @@ class ActiveFault:
         id: Its number in the event log.
         entry: Its entry in the undo journal.
         evidence: The observation that confirmed it; None if it is not confirmed.
+        should_end: Whether healing it has been requested.
     """
 
     id: int
@@ -249,6 +250,7 @@ class ActiveFault:
     entry: int
     begun_ns: int
     evidence: dict[str, Any] | None = None
+    should_end: bool = False
     healed: bool = False
 
 
@@ -339,14 +341,24 @@ class FaultControl:
         healing = next((active for active in self.active if active.fault is fault), None)
         return healing is not None and bool(self._claims().other_holders(healing, claim))
 
+    def keeping_off(self, node: str) -> ActiveFault | None:
+        """Return the fault that has taken the machine ``node`` down and is not to end yet, or None."""
+        claims = self._claims()
+        for active in list(self.active):
+            if not active.should_end and claims.holds(active, power_claim(node)):
+                impact = active.fault.impact(self._cluster.topology)
+                if node in impact.lost | impact.left:
+                    return active
+        return None
+
     def awaits_power(self, active: ActiveFault) -> bool:
-        """Return whether healing ``active`` must wait, because a later fault keeps its machine off or paused."""
+        """Return whether healing ``active`` must wait, because another fault keeps its machine off or paused."""
         fault, topology = active.fault, self._cluster.topology
         held = {
             node
             for node in fault.targets
-            if any(other.id > active.id for other in self._claims().other_holders(active, power_claim(node)))
-            and not self._cluster.is_running(node)
+            for other in self._claims().other_holders(active, power_claim(node))
+            if not self._cluster.is_running(node) and (other.id > active.id or other is self.keeping_off(node))
         }
         # Fence devices, and the network between the other machines, are repaired from outside.
         if not held or fault.impact(topology).affects_only_fencing:
@@ -362,6 +374,7 @@ class FaultControl:
         self._before_change()  # first, because another thread may heal the fault meanwhile
         if active.healed:
             return
+        active.should_end = True
         log = self._cluster.log
         start_s = log.clock.now()
         try:
@@ -416,6 +429,8 @@ class FaultControl:
         """
         problems: list[str] = []
         should_retry = False
+        for active in self.active:
+            active.should_end = True
         for active in list(reversed(self.active)):
             try:
                 self.heal(active)

@@ -121,13 +121,13 @@ class ClaimTracker:
                         return f"fault {active.id} ({active.fault.name}) already holds {wanted.resource}: heal it first"
         return None
 
+    def holds(self, active: InjectedFault, claim: Claim) -> bool:
+        """Return whether ``active`` currently holds a claim's resource."""
+        return any(held.resource == claim.resource for held in self._held_by(active))
+
     def other_holders(self, active: InjectedFault, claim: Claim) -> list[InjectedFault]:
         """Return the active faults other than ``active`` that currently hold a claim's resource."""
-        return [
-            other
-            for other in self._active
-            if other is not active and claim.resource in {held.resource for held in self._held_by(other)}
-        ]
+        return [other for other in self._active if other is not active and self.holds(other, claim)]
 
     def remaining_holders(self, active: InjectedFault) -> list[InjectedFault]:
         """Return the other faults that hold the claims of ``active``, provided that they hold all of them.

@@ -63,8 +63,14 @@ def wait_until_reachable(cluster: ClusterHandle, node: str) -> float:
 
 
 def switch_on(cluster: ClusterHandle, node: str) -> None:
-    """Switch a node on if it is off."""
+    """Switch a node on if it is off.
+
+    Raises:
+        FaultError: If another fault keeps it off. Switching it on would cut the outage of that fault short.
+    """
     if cluster.machine(node).power() is Power.OFF:
+        if other := cluster.faults.keeping_off(node):
+            raise FaultError(f"fault {other.id} ({other.fault.name}) keeps {node} off: heal it first")
         cluster.power_on(node)
 
 
@@ -130,7 +136,7 @@ def prepare_for_heal(cluster: ClusterHandle, node: str, extra_s: float = 0.0) ->
     """
     power = cluster.machine(node).power()
     if power is Power.OFF:
-        cluster.power_on(node)
+        switch_on(cluster, node)
     elif power is Power.ON:
         wait_until_booted(cluster, node, extra_s)
     return power is Power.ON

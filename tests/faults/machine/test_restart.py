@@ -167,8 +167,9 @@ def test_not_healed_if_one_of_several_nodes_does_not_return(cluster):
         fault.confirm_healed(cluster)
 
 
-@pytest.mark.xfail(strict=True, raises=AssertionError, reason="only chaos waits for power; a scenario's step does not")
-def test_healing_a_hang_leaves_a_node_off_while_another_fault_cuts_its_power(cluster):
+@pytest.mark.parametrize("name", ["clock-drift", "dns-gone", "start-interrupted", "hang", "stun", "power-off"])
+def test_healing_leaves_a_node_off_while_another_fault_cuts_its_power(cluster, name):
     cluster.faults.inject(make_fault("power-off-several", nodes="rs-01"))
-    make_fault("daemon-hang", node="rs-01", daemon="corosync").heal(cluster)
+    with pytest.raises(FaultError, match=r"fault 1 \(power-off-several\) keeps rs-01 off: heal it first"):
+        make_fault(name, node="rs-01").heal(cluster)
     assert cluster.machine("rs-01").power() is Power.OFF

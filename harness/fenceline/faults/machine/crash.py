@@ -116,6 +116,4 @@ class Hang(MachineFault):
         machine = cluster.machine(self.node)
         if machine.power() is Power.PAUSED:
             machine.resume()
-        elif machine.power() is Power.OFF:
-            # The node was fenced while it was paused.
-            cluster.power_on(self.node)
+        switch_on(cluster, self.node)  # it may have been fenced while it was paused

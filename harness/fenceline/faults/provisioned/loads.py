@@ -7,7 +7,7 @@ from typing import Any
 
 from fenceline.core.errors import FaultError, FencelineError
 from fenceline.faults.cluster_handle import ClusterHandle
-from fenceline.faults.node import GuestFault, MachineFault, confirm_silent, wait_for_tick, wait_until_booted
+from fenceline.faults.node import GuestFault, MachineFault, confirm_silent, switch_on, wait_for_tick, wait_until_booted
 from fenceline.machines.protocol import Power
 
 # Limits the CPU time of real-time tasks (95 % by default; -1 means no limit). Some kernels lack this file, or do not
@@ -179,7 +179,7 @@ class _Cpu(MachineFault):
 
     def heal(self, cluster: ClusterHandle) -> None:
         if cluster.machine(self.node).power() is Power.OFF:
-            cluster.power_on(self.node)
+            switch_on(cluster, self.node)
         else:
             wait_for_tick(cluster, self.node, self.seconds + cluster.boot_deadline)
             wait_until_booted(cluster, self.node)

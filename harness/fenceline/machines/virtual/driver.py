@@ -270,6 +270,7 @@ class VirtualMachine(MachineBase):
 
     def close(self) -> None:
         self.power_off()
+        self._clean_up_boot()  # Ctrl-C may have come while the kernel's own exit was being handled
         for device in self._kernel.devices:
             device.close()
         for medium in self._media:
