@@ -59,6 +59,7 @@ def cluster(bench, monkeypatch):
         machine=bench.machines.__getitem__,
         is_running=is_running,
         power_on=power_on,
+        faults=SimpleNamespace(keeping_off=lambda node: None),
         boot_deadline=2.0,
     )
 
@@ -177,6 +178,20 @@ def test_healing_leaves_off_switches_the_node_on(cluster, bench):
     assert bench.machines["rs-01"].state is Power.ON
     cluster.is_running("rs-01")  # its agent ticks
     assert fault.confirm_healed(cluster)["lamp"] == "rs-01"
+
+
+@pytest.mark.parametrize(
+    ("name", "parameters"),
+    [("fence-device-leaves-off", {"node": "rs-01"}), ("fence-device-wrong-node", {"node": "rs-02", "other": "rs-01"})],
+)
+def test_a_device_is_repaired_although_another_fault_keeps_the_node_off(cluster, bench, name, parameters):
+    fault = make_fault(name, **parameters)
+    fault.inject(cluster)
+    bench.machines["rs-01"].power_off()
+    cluster.faults.keeping_off = lambda node: node == "rs-01"
+    fault.heal(cluster)
+    assert fault.confirm_healed(cluster)["lamp"] == fault.node
+    assert bench.machines["rs-01"].state is Power.OFF
 
 
 def test_impacts(cluster):

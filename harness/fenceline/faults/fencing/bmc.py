@@ -333,9 +333,12 @@ class FenceDeviceLeavesOff(_LatentDeviceFault):
 
     def heal(self, cluster: ClusterHandle) -> None:
         super().heal(cluster)
-        switch_on(cluster, self.node)  # the cluster cannot do it
+        if not cluster.faults.keeping_off(self.node):
+            switch_on(cluster, self.node)  # the cluster cannot do it
 
     def confirm_healed(self, cluster: ClusterHandle) -> dict[str, Any]:
+        if cluster.faults.keeping_off(self.node):
+            return super().confirm_healed(cluster)
         if not cluster.is_running(self.node):
             raise FaultError(f"{self.node} is still off")
         waited = wait_for_tick(cluster, self.node, cluster.boot_deadline)
@@ -396,7 +399,8 @@ class FenceDeviceWrongNode(_DeviceFault):
 
     def heal(self, cluster: ClusterHandle) -> None:
         super().heal(cluster)
-        switch_on(cluster, self.other)  # it may have been fenced by mistake
+        if not cluster.faults.keeping_off(self.other):
+            switch_on(cluster, self.other)  # it may have been fenced by mistake
 
     def confirm_healed(self, cluster: ClusterHandle) -> dict[str, Any]:
         waited = wait_for_tick(cluster, self.other, cluster.boot_deadline) if cluster.is_running(self.other) else None
