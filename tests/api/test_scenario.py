@@ -255,3 +255,16 @@ def test_a_step_that_would_never_run_is_refused():
     for function in (awaited, yielding):
         with pytest.raises(TypeError, match="would never run"):
             then("it is checked")(function)
+
+
+def test_a_run_gets_no_verdict_if_its_test_swallows_ctrl_c(tmp_path):
+    code = """
+        import contextlib, signal, pytest
+
+        @pytest.mark.fenceline("web-iscsi")
+        def test_swallows(fenceline):
+            with contextlib.suppress(KeyboardInterrupt):
+                fenceline.expect_condition(lambda: signal.raise_signal(signal.SIGTERM), "x", within_s=1)
+    """
+    run(tmp_path, code)
+    assert list(tmp_path.glob("runs/2*/events.jsonl")) and not verdicts(tmp_path)

@@ -166,6 +166,9 @@ class ScenarioContext:
         if isinstance(error, KeyboardInterrupt):
             self._interrupted(error)
             return None
+        if self.steps.interrupt:
+            self._interrupted(self.steps.interrupt)
+            raise self.steps.interrupt
         if error is not None:
             self.record_error(error)
         if self._cluster is not None:

@@ -71,6 +71,8 @@ class StepLog:
         self._recorded: BaseException | None = None
         self._inner_errors: list[BaseException] = []
         self.is_running = False
+        #: The Ctrl-C that cut a step short. A bare ``except`` in the test may have caught it.
+        self.interrupt: KeyboardInterrupt | None = None
 
     def begin(self, kind: str, text: str) -> None:
         """Record the start of a step of ``kind``: given, when, then, or "" for that of the step before."""
@@ -104,6 +106,9 @@ class StepLog:
         except (CheckFailed, FaultError, Undecided) as error:
             self._inner_errors.append(error)
             raise
+        except KeyboardInterrupt as interrupt:
+            self.interrupt = interrupt
+            raise
 
     @contextlib.contextmanager
     def running(self, kind: str, text: str, harm: Harm | None = None) -> Iterator[None]:
@@ -119,6 +124,9 @@ class StepLog:
         except (Exception, pytest.fail.Exception, pytest.skip.Exception) as error:
             self.end(text, error, harm)
             self._context.record_error(error)  # now, because the test may catch it
+            raise
+        except KeyboardInterrupt as interrupt:
+            self.interrupt = interrupt
             raise
         self.end(text)
 
