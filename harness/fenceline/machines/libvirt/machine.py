@@ -185,7 +185,9 @@ class LibvirtMachine(MachineBase):
             boot.started = process.start_time(boot.pid)
             with uninterrupted():
                 entries.append(journal.begin("process", pid=boot.pid, start_time=boot.started, group=False))
-            threading.Thread(target=self._watch, args=(boot, launcher), name=f"qemu-{self.name}", daemon=True).start()
+                threading.Thread(
+                    target=self._watch, args=(boot, launcher), name=f"qemu-{self.name}", daemon=True
+                ).start()
 
     def _create_when_name_is_free(self, create: Callable[[], libvirt.virDomain]) -> libvirt.virDomain:
         """Call ``create``, and retry until the domain name is free.
