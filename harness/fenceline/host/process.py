@@ -192,14 +192,11 @@ def is_same_process(pid: int, started: int) -> bool:
 def group_members(group: int) -> list[int]:
     """Return the pids of the live processes in the process group ``group``."""
     members = []
-    for entry in os.listdir("/proc"):
-        if entry.isdigit():
-            try:
-                state, _, process_group, *_ = _stat_fields(f"/proc/{entry}/stat")
-            except (FileNotFoundError, ProcessLookupError):
-                continue
-            if int(process_group) == group and state not in _DEAD_STATES:
-                members.append(int(entry))
+    for pid in map(int, filter(str.isdigit, os.listdir("/proc"))):
+        with contextlib.suppress(FileNotFoundError, ProcessLookupError):
+            # Each process of a guest is one of the host too, so reading every stat file would be slow.
+            if os.getpgid(pid) == group and _stat_fields(f"/proc/{pid}/stat")[0] not in _DEAD_STATES:
+                members.append(pid)
     return members
 
 
