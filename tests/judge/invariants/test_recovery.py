@@ -381,6 +381,12 @@ def test_a_peer_that_left_before_pacemaker_saw_it_may_be_fenced():
     assert {result.check: result.verdict for result in results}["fenced only for cause"] is not FAIL
 
 
+@pytest.mark.xfail(strict=True, raises=AssertionError, reason="a fault justifies one move, but this one stops twice")
+def test_a_service_may_fail_back_during_an_interrupted_start_and_leave_again():
+    results = judged("failback-during-an-interrupted-start").results
+    assert {result.check: result.verdict for result in results}["moved only for cause"] is not FAIL
+
+
 @pytest.mark.parametrize(("links", "verdict"), [([["heartbeat", "node1", "node3"]], PASS), ([], FAIL)])
 def test_only_a_member_on_a_lossy_link_may_lose_quorum_and_stop_its_service(links, verdict):
     events, services = runs.load(next(runs.RUNS.glob("cases/services-3-chaos-network-*")))
