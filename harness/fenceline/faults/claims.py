@@ -13,7 +13,7 @@ from collections.abc import Callable, Iterable
 from dataclasses import asdict, dataclass
 from typing import TYPE_CHECKING, Any, Protocol
 
-from fenceline.model.event import Event, PoweredOn
+from fenceline.model.event import Event, FaultInjected, FaultUnconfirmed, PoweredOff, PoweredOn
 
 if TYPE_CHECKING:
     from fenceline.core.clock import Clock
@@ -100,13 +100,17 @@ class ClaimTracker:
         machine_claims = {claim for claim in claims if claim.machine is not None}
         if not machine_claims:
             return claims
-        # A "baseline" event only repeats the current state at the start of a log.
-        restarted = {
-            event.node
-            for event in self._events()
-            if isinstance(event, PoweredOn) and event.t_ns > active.begun_ns and not event.baseline
-        }
-        return claims - {claim for claim in machine_claims if claim.machine in restarted}
+        released: set[Claim] = set()
+        is_injecting = True
+        for event in self._events():
+            # A "baseline" event only repeats the current state at the start of a log.
+            if isinstance(event, PoweredOn) and event.t_ns > active.begun_ns and not event.baseline:
+                released |= {claim for claim in machine_claims if claim.machine == event.node}
+            elif isinstance(event, (FaultInjected, FaultUnconfirmed)) and event.id == str(active.id):
+                is_injecting = False
+            elif is_injecting and isinstance(event, PoweredOff) and event.why == "power_off":
+                released.discard(power_claim(event.node))  # it had restarted before the fault cut its power
+        return claims - released
 
     def has_released(self, active: InjectedFault) -> bool:
         """Return whether a fault had claims and has released them all without being healed."""

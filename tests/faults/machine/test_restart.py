@@ -173,3 +173,18 @@ def test_healing_leaves_a_node_off_while_another_fault_cuts_its_power(cluster, n
     with pytest.raises(FaultError, match=r"fault 1 \(power-off-several\) keeps rs-01 off: heal it first"):
         make_fault(name, node="rs-01").heal(cluster)
     assert cluster.machine("rs-01").power() is Power.OFF
+
+
+def test_a_restart_before_its_turn_does_not_release_a_node_from_a_power_cut(cluster, monkeypatch):
+    def inject(_, cluster):
+        cluster.clock.sleep(0.01)
+        cluster.machine("rs-01").reset()
+        cluster.machine("rs-01").power_off()
+
+    fault = make_fault("power-off-several", nodes="rs-01")
+    monkeypatch.setattr(type(fault), "inject", inject)
+    active = cluster.faults.inject(fault)
+    assert cluster.faults.keeping_off("rs-01") is active
+    cluster.machine("rs-01").start()
+    cluster.machine("rs-01").power_off()
+    assert cluster.faults.keeping_off("rs-01") is None
