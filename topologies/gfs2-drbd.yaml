@@ -5,13 +5,19 @@ description: Two nodes; a ledger on GFS2 (DLM) on dual-primary DRBD, active on b
 
 nodes:
   gfs-01:
-    # Otherwise a shutdown unmounts the cluster file system while Pacemaker is still stopping its users.
-    rc_local: &after-remote-fs
+    rc_local: &workarounds
+      # Debian 13's dlm_stonith cannot fence, because it loads a library of Pacemaker 2 (defects.md).
+      - cd /usr/lib/x86_64-linux-gnu; [ -e libstonithd.so.26 ] || ln -sf libstonithd.so.56 libstonithd.so.26
+      # Debian 13's DRBD waits 91 s for a fenced peer, because it cannot read Pacemaker 3's timestamps (defects.md).
+      - >-
+        sed -i -e 's| in_ccm=$x ;;| in_ccm=${x/#[1-9]*/true}; in_ccm=${in_ccm/#0/false} ;;|'
+        -e 's| crmd=$x ;;| crmd=${x/#[1-9]*/online}; crmd=${crmd/#0/offline} ;;|' /lib/drbd/crm-fence-peer.sh
+      # Otherwise a shutdown unmounts the cluster file system while Pacemaker is still stopping its users.
       - mkdir -p /run/systemd/system/resource-agents-deps.target.d
       - printf '[Unit]\nAfter=remote-fs.target\n' >/run/systemd/system/resource-agents-deps.target.d/remote-fs.conf
       - systemctl daemon-reload
       - systemctl start remote-fs.target
-  gfs-02: {rc_local: *after-remote-fs}
+  gfs-02: {rc_local: *workarounds}
 
 networks:
   heartbeat:  {role: heartbeat,  subnet: 10.87.1.0/24}

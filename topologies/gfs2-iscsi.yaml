@@ -5,13 +5,15 @@ description: Two nodes and a storage host; a ledger on GFS2 (DLM) on iSCSI, acti
 
 nodes:
   gfs-01:
-    # Otherwise a shutdown unmounts the cluster file system while Pacemaker is still stopping its users.
-    rc_local: &after-remote-fs
+    rc_local: &workarounds
+      # Debian 13's dlm_stonith cannot fence, because it loads a library of Pacemaker 2 (defects.md).
+      - cd /usr/lib/x86_64-linux-gnu; [ -e libstonithd.so.26 ] || ln -sf libstonithd.so.56 libstonithd.so.26
+      # Otherwise a shutdown unmounts the cluster file system while Pacemaker is still stopping its users.
       - mkdir -p /run/systemd/system/resource-agents-deps.target.d
       - printf '[Unit]\nAfter=remote-fs.target\n' >/run/systemd/system/resource-agents-deps.target.d/remote-fs.conf
       - systemctl daemon-reload
       - systemctl start remote-fs.target
-  gfs-02: {rc_local: *after-remote-fs}
+  gfs-02: {rc_local: *workarounds}
   san-01: {role: storage, memory: 256M}
 
 networks:

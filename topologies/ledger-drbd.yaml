@@ -4,8 +4,13 @@ name: ledger-drbd
 description: Two nodes; a ledger on ext4 on DRBD (protocol C), VIP; Pacemaker, fence_ipmilan
 
 nodes:
-  node1: {}
-  node2: {}
+  node1:
+    rc_local: &workarounds
+      # Debian 13's DRBD waits 91 s for a fenced peer, because it cannot read Pacemaker 3's timestamps (defects.md).
+      - >-
+        sed -i -e 's| in_ccm=$x ;;| in_ccm=${x/#[1-9]*/true}; in_ccm=${in_ccm/#0/false} ;;|'
+        -e 's| crmd=$x ;;| crmd=${x/#[1-9]*/online}; crmd=${crmd/#0/offline} ;;|' /lib/drbd/crm-fence-peer.sh
+  node2: {rc_local: *workarounds}
 
 networks:
   heartbeat:  {role: heartbeat,  subnet: 10.75.1.0/24}

@@ -120,7 +120,7 @@ Feature: PostgreSQL streaming replication under Pacemaker
                 /etc/fenceline/replication.conf: ""
                 /etc/fenceline/rejoin: |
                   cd @mountpoint@ && [ -e data/postmaster.opts ] || exit 0
-                  setsid /usr/lib/postgresql/15/bin/pg_ctl start -D data -l /dev/null && sleep 600
+                  setsid /usr/local/pgsql/bin/pg_ctl start -D data -l /dev/null && sleep 600
             - {kind: vip, address: 192.168.101.150}
           guarantees: {rpo: 5s, write_quorum: 1, vip_reads: {max_staleness: null, monotonic: false, linearizable: false}}
       """

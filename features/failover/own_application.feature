@@ -24,6 +24,7 @@ Feature: An application of your own
   Scenario: Without fsync the application loses acknowledged records
     Given the topology "orders-drbd" is up and "orders" is answering, with
       """
+      guest: {release: bookworm}  # this rc_local replaces the topology's workaround for Debian 13
       nodes:
         node1: {rc_local: ["echo ORDERS_FSYNC=no > /etc/default/orders"]}
         node2: {rc_local: ["echo ORDERS_FSYNC=no > /etc/default/orders"]}

@@ -1,18 +1,18 @@
-# PostgreSQL 15 with streaming replication, under PostgreSQL Automatic Failover (PAF). The replicas connect to the VIP.
+# PostgreSQL with streaming replication, under PostgreSQL Automatic Failover (PAF). The replicas connect to the VIP.
 # To change a setting, override the file /etc/fenceline/replication.conf.
 agent: ocf:heartbeat:pgsqlms
 promotable: true
 port: 5432
 process: postgres
 writable: true
-packages: [postgresql-15, resource-agents-paf]
+packages: [postgresql, resource-agents-paf]
 local_disk: {mountpoint: /srv/pgsql}
 # Clients need the primary, so the query divides by zero on a replica.
 probe: {pgsql: "select current_setting('cluster_name'), 1 / (not pg_is_in_recovery())::int"}
 # Each probe starts a server process. On uml, more probes overload the primary.
 probe_interval: 500ms
 parameters:
-  bindir: /usr/lib/postgresql/15/bin
+  bindir: /usr/local/pgsql/bin
   pgdata: "@mountpoint@/data"
   pghost: /run/postgresql
   pgport: "@port@"
@@ -53,22 +53,23 @@ files:
     cd @mountpoint@ || exit 0
     [ ! -e data/postmaster.pid ] || ! pgrep -x postgres >/dev/null || exit 0
     [ -e data/postmaster.opts ] || [ -e data/backup_label ] || exit 0  # it has never run
-    ready() { /usr/lib/postgresql/15/bin/pg_isready -q -t 1 -h @address@ -p @port@; }
+    ready() { /usr/local/pgsql/bin/pg_isready -q -t 1 -h @address@ -p @port@; }
     while ! ready; do [ $SECONDS -lt 30 ] || exit 0; sleep 1; done
     rm -rf new
-    timeout 60 /usr/lib/postgresql/15/bin/pg_basebackup -h @address@ -p @port@ -D new -c fast --no-manifest &&
+    timeout 60 /usr/local/pgsql/bin/pg_basebackup -h @address@ -p @port@ -D new -c fast --no-manifest &&
         touch new/standby.signal && rm -rf data && mv new data && sync -f .
   /etc/systemd/system/corosync.service.d/rejoin.conf: |
     [Service]
     ExecStartPre=-/usr/sbin/runuser -u postgres -- /bin/bash /etc/fenceline/rejoin
     TimeoutStartSec=180
 setup:
+  - ln -sfn /usr/lib/postgresql/[0-9]* /usr/local/pgsql  # each release has another version
   - install -d -o postgres -g postgres /run/postgresql /var/log/postgresql @mountpoint@
   - >-
     printf "cluster_name = '%s'\nprimary_conninfo = 'host=@address@ port=@port@ connect_timeout=2 application_name=%s'\n"
     "$(cat /etc/hostname)" "$(cat /etc/hostname)" > /etc/fenceline/postgresql-node.conf
   # All nodes start from the empty database that Debian's package has created in the guest image.
   - >-
-    [ -e @mountpoint@/created ] || { cp -a /var/lib/postgresql/15/main @mountpoint@/data &&
+    [ -e @mountpoint@/created ] || { cp -a /var/lib/postgresql/*/main @mountpoint@/data &&
     echo "include '/etc/fenceline/postgresql.conf'" > @mountpoint@/data/postgresql.conf &&
     rm -f @mountpoint@/data/postmaster.opts && touch @mountpoint@/created && sync -f @mountpoint@; }

@@ -1,12 +1,12 @@
-# PostgreSQL 15 from Debian 12, with its data on the group's file system. The clients' query returns the answering node.
+# Debian's PostgreSQL, with its data on the group's file system. The clients' query returns the answering node.
 agent: ocf:heartbeat:pgsql
 port: 5432
 process: postgres
 writable: true
-packages: [postgresql-15]
+packages: [postgresql]
 probe: {pgsql: show cluster_name}
 parameters:
-  pgctl: /usr/lib/postgresql/15/bin/pg_ctl
+  pgctl: /usr/local/pgsql/bin/pg_ctl
   psql: /usr/bin/psql
   pgdata: "@mountpoint@/pgsql"
   pgport: "@port@"
@@ -31,11 +31,12 @@ files:
     local all all trust
     host all all all trust
 setup:
+  - ln -sfn /usr/lib/postgresql/[0-9]* /usr/local/pgsql  # each release has another version
   - install -d -o postgres -g postgres /run/postgresql /var/log/postgresql
   - printf "cluster_name = '%s'\n" "$(cat /etc/hostname)" > /etc/fenceline/postgresql-node.conf
 prepare:
   creates: "@mountpoint@/pgsql/PG_VERSION"
   run: >-
     rm -rf @mountpoint@/pgsql && install -d -o postgres -g postgres -m 700 @mountpoint@/pgsql &&
-    runuser -u postgres -- /usr/lib/postgresql/15/bin/initdb --no-locale -E UTF8 -A trust --no-sync
+    runuser -u postgres -- /usr/local/pgsql/bin/initdb --no-locale -E UTF8 -A trust --no-sync
     -D @mountpoint@/pgsql && sync -f @mountpoint@

@@ -80,7 +80,7 @@ def _choose_release(described: CibTopology) -> bool:
     if not _PACEMAKER_3.search(described.cib.source.text):
         return False
     packages = [package for recipe in described.real.values() for package in recipe.entry.get("packages", ())]
-    if "postgresql-15" in packages:  # only Debian 12 has it
+    if "postgresql" in packages:  # the recipe for the agent pgsql has the paths of Debian 12
         return True
     described.raw["guest"] = {"release": "trixie"}
     return False

@@ -32,7 +32,7 @@ _MIN_MEMBERS = 3  # each runs etcd
 #: pg_rewind needs checksums or wal_log_hints, and the generated database was created without either.
 _ENABLE_CHECKSUMS = (
     "[ -e /srv/pgsql/checksums ] || "
-    "{ /usr/lib/postgresql/15/bin/pg_checksums --enable /srv/pgsql/data && touch /srv/pgsql/checksums; }"
+    "{ /usr/lib/postgresql/*/bin/pg_checksums --enable /srv/pgsql/data && touch /srv/pgsql/checksums; }"
 )
 _OTHER_STORES = ("consul", "zookeeper", "exhibitor", "kubernetes", "raft")
 #: The settings that come from the test cluster. The input's values for them describe the real site.

@@ -67,7 +67,7 @@ def patroni_yml(topology: Topology, node: str) -> str:
             "listen": f"0.0.0.0:{service.port}",
             "connect_address": f"{local_address}:{service.port}",
             "data_dir": f"{service.local_disk.mountpoint}/data",
-            "bin_dir": "/usr/lib/postgresql/15/bin",
+            "bin_dir": "/usr/local/pgsql/bin",
             "pgpass": "/var/lib/postgresql/pgpass",
             # The networks are isolated, so there is no password.
             "pg_hba": ["local all all trust", "host all all all trust", "host replication all all trust"],

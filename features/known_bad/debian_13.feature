@@ -1,0 +1,46 @@
+Feature: Defects of Debian 13's packages
+  Two programs have not followed Pacemaker 3. The shipped topologies work around both in rc_local, which the seeded
+  defects leave out. See docs/reference/defects.md.
+
+  @known_bad @storage @fencing
+  Scenario: DRBD's fence-peer handler does not see that Pacemaker 3 has fenced the peer
+    Given the topology "ledger-drbd" is up and "ledger" is answering, with
+      """
+      guest: {release: trixie}
+      nodes: {node1: {rc_local: []}, node2: {rc_local: []}}
+      """
+    And the invariant "failover budget" is expected to be violated
+    When the power of the active node is cut
+    Then "ledger" relocates to the standby within 150 seconds
+
+  @control @storage @fencing
+  Scenario: DRBD's fence-peer handler sees the fencing if it reads timestamps
+    Given the topology "ledger-drbd" is up and "ledger" is answering, with
+      """
+      guest: {release: trixie}
+      """
+    When the power of the active node is cut
+    Then "ledger" relocates to the standby within 45 seconds
+
+  # The fenced node stays off, because its return would end the freeze.
+  @known_bad @storage @fencing
+  Scenario: GFS2 stays frozen because dlm_stonith cannot load its library
+    Given the topology "gfs2-iscsi" is up and "farm" is answering, with
+      """
+      guest: {release: trixie}
+      fencing: {action: "off"}
+      nodes: {gfs-01: {rc_local: []}, gfs-02: {rc_local: []}}
+      """
+    And the invariant "failover budget" is expected to be violated
+    When the power of the second node is cut
+    Then the invariant "failover budget" is violated within 90 seconds
+
+  @control @storage @fencing
+  Scenario: GFS2 continues if dlm_stonith finds its library
+    Given the topology "gfs2-iscsi" is up and "farm" is answering, with
+      """
+      guest: {release: trixie}
+      fencing: {action: "off"}
+      """
+    When the power of the second node is cut
+    Then "farm" is written through the first node again within 40 seconds

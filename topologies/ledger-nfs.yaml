@@ -1,0 +1,45 @@
+# yaml-language-server: $schema=topology.schema.json
+# ledger-iscsi with its records on an NFS export, which only the active node mounts.
+name: ledger-nfs
+description: Two nodes and a storage host; a ledger on NFS, VIP; Pacemaker, fence_ipmilan
+
+nodes:
+  rs-01: {}
+  rs-02: {}
+  san-01: {role: storage, memory: 256M}
+
+networks:
+  heartbeat:  {role: heartbeat,  subnet: 10.74.1.0/24}
+  service:    {role: service,    subnet: 192.168.97.0/24}
+  storage:    {role: storage,    subnet: 10.74.3.0/24}
+  management: {role: management, subnet: 10.74.4.0/24}
+
+storage:
+  nfs:
+    server: san-01
+    exports: [{name: data}]
+
+stack:
+  kind: pacemaker
+  token: 1s
+  quorum: {policy: two_node}
+  # Otherwise a start that failed during a short storage outage keeps the service off that node until a cleanup.
+  resource_defaults: {failure-timeout: 30s}
+  # Otherwise no monitor notices that a node has lost the service network. dampen waits for the results of all
+  # nodes, so that nothing moves for one lost ping or if the pinged host itself is down.
+  ping: {hosts: [client], rule: relocate, attempts: 1, monitor: 5s, dampen: 8s}
+
+fencing:
+  method: ipmi
+  action: reboot
+  delay: {rs-02: 4s}
+
+services:
+  ledger:
+    group:
+      - {kind: filesystem, export: data, mountpoint: /srv/ledger}
+      # Without nic, a stop leaves the address on an interface that is down.
+      - {kind: vip, address: 192.168.97.244, extra: {parameters: {nic: eth1}}}
+      - {kind: daemon, name: ledger, agent: "ocf:fenceline:ledger"}
+    domain: {nodes: [rs-01, rs-02], ordered: true, failback: false}
+    failover_budget: 30s
