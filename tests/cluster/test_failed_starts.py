@@ -36,6 +36,7 @@ def operations(lines: list[str]) -> list[Event]:
     ("topology", "lines", "is_failed"),
     [
         (FINAL, BOTH, True),
+        (FINAL, ["node1 start OK", "node2 start OK", *["node1 monitor Promoted"] * 5], False),
         (FINAL, ["node1 start error"] * 2, False),
         (FINAL, ["node1 start Timed Out", "node2 start ..."], False),
         (FINAL, ["node1 start Timed Out", "node2 start ok"], False),

@@ -17,7 +17,6 @@ from fenceline.model.topology import Topology
 
 #: A resource that fails this often on one node during the first start is restarted in a loop.
 _MAX_FAILURES = 5
-_SUCCESS = ("ok", "promoted", "Success")
 _ERROR_LEVELS = ("error", "crit")
 _MAX_LINES, _MAX_LINE_LENGTH = 3, 200
 
@@ -42,15 +41,11 @@ class FailedStart:
     @property
     def has_timed_out(self) -> bool:
         """Whether the last failure was a timeout."""
-        return _is_timeout(self.operation)
+        return self.operation.has_timed_out
 
 
 def _node_of(operation: Decision) -> str:
     return str(operation.on or operation.node)
-
-
-def _is_timeout(operation: Decision) -> bool:
-    return "timed out" in operation.result.lower()
 
 
 def failed_start(topology: Topology, events: Iterable[Event], is_time_up: bool) -> FailedStart | None:
@@ -83,10 +78,9 @@ def _attempts(events: Iterable[Event]) -> dict[str, dict[str, _Attempts]]:
     for event in events:
         if not (isinstance(event, Decision) and event.kind.startswith("operation.") and event.resource):
             continue
-        action, result = event.action, event.result or "ok"
-        has_failed = not result.startswith(_SUCCESS)
+        action, has_failed = event.action, event.kind == "operation.end" and not event.has_succeeded
         # A monitor times out on a busy host too.
-        if action == "start" or (action == "monitor" and has_failed and not _is_timeout(event)):
+        if action == "start" or (action == "monitor" and has_failed and not event.has_timed_out):
             attempts = by_resource[event.resource][_node_of(event)]
             attempts.failure = event if has_failed else None
             attempts.failures += has_failed

@@ -259,7 +259,7 @@ def _open_stops(history: History) -> Iterator[PendingItem]:
     """Yield the stops that have not ended, or have just failed: either may yet get a node fenced."""
     operations = (event for event in history.decisions if event.kind.startswith("operation.") and event.on)
     for last in {(event.on, event.resource): event for event in operations}.values():
-        node, is_open = str(last.node), last.action == "stop" and not last.result.lower().startswith("ok")
+        node, is_open = str(last.node), last.action == "stop" and not last.has_succeeded
         if is_open and history.ran_throughout(node, Span(last.t_ns, history.log_end_ns)):
             wait_ns = _fencing_visible_ns(history, node) if last.result else LONGEST_CHANGE_NS
             yield PendingItem(f"the stop of {last.resource} on {node}", last.t_ns + wait_ns, ended_by="operation.end")

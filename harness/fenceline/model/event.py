@@ -569,6 +569,10 @@ class Audit(Event):
     nodes: Mapping[str, Any] = {}
 
 
+#: 7 is "not running", 8 "promoted", and 190 and 191 "degraded" (OCF Resource Agent API 1.1, "Exit Statuses").
+_EXPECTED_EXIT_STATUSES = {"monitor": (0, 8, 190, 191), "probe": (0, 7, 8, 190, 191)}
+
+
 @event_type(source="log")
 class Decision(Event):
     """A decision that ``program`` on ``node`` logged in ``line``. It explains a run, and is no evidence.
@@ -585,7 +589,7 @@ class Decision(Event):
     transition.begin   {id, input: the name of the saved scheduler input}
     transition.end     {id, result}
     operation.begin    {resource, action, on: the node on which it runs, transition}
-    operation.end      {resource, action, on, result}
+    operation.end      {resource, action, on, result, rc: the agent's exit status, if the line has one}
     placement.refused  {resource, why}: the resource may no longer run on some node
     fencing.decided    {target, why}
     fencing.withheld   {target, why}: target is unclean, but will not be fenced
@@ -623,7 +627,21 @@ class Decision(Event):
     target: str = ""
     transition: str = ""
     why: str = ""
+    rc: int | None = None
     seconds: float | None = None
+
+    @property
+    def has_succeeded(self) -> bool:
+        """Whether this end of an operation or a fencing reports success. A probe may find nothing running."""
+        if self.rc is not None:
+            return self.rc in _EXPECTED_EXIT_STATUSES.get(self.action, (0,))
+        results = ("ok", "success", "promoted", "now reset", *["not running"] * (self.action == "probe"))
+        return self.result.lower().startswith(results)
+
+    @property
+    def has_timed_out(self) -> bool:
+        """Whether the cluster gave up waiting for this operation."""
+        return self.result.lower().startswith("timed out")
 
 
 # -- clients and packet capture --

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import re
 from collections import defaultdict
 from collections.abc import Iterator
 from dataclasses import dataclass
@@ -36,7 +35,6 @@ FAULT, DETECTION, DECISION, ACTION, VIOLATION = "fault", "detection", "decision"
 LOG = "log"
 #: An operation or a fencing that takes this many seconds is named.
 SLOW_S = 1.0
-_SUCCESS = re.compile(r"(ok|success|promoted|now reset)\b", re.IGNORECASE)
 
 
 class Weight(IntEnum):
@@ -94,12 +92,6 @@ def links_during(run: RunRecord, span: Span) -> list[Link]:
         *_replicas(events),
         *_acquisitions(run, span, decisions),
     ]
-
-
-def has_succeeded(end: Decision) -> bool:
-    """Return whether the ``end`` of an operation or a fencing reports success. A probe may find nothing running."""
-    result = end.result
-    return bool(_SUCCESS.match(result)) or (end.action == "probe" and result.startswith("not running"))
 
 
 def timed_decisions(run: RunRecord, subject: str) -> Iterator[tuple[Span, Decision]]:
@@ -195,7 +187,7 @@ def _operations(run: RunRecord, span: Span, decisions: list[Decision]) -> Iterat
             if reports_ends and during.seconds >= SLOW_S and event.action != "monitor":
                 text = f"{name} had not ended after {during.seconds:.1f} s"
                 yield Link(during.start_ns, ACTION, text, _line_of(event), Weight.ABNORMAL)
-        elif not has_succeeded(event) and event.t_ns in span:
+        elif not event.has_succeeded and event.t_ns in span:
             stage = DETECTION if event.action in ("monitor", "probe") else ACTION
             yield Link(event.t_ns, stage, name + filled(" failed: {result}", event), _line_of(event), Weight.ABNORMAL)
         elif during.seconds >= SLOW_S and during.start_ns in span:
@@ -221,7 +213,7 @@ def _fencings(run: RunRecord, span: Span, decisions: list[Decision], events: lis
             yield _logged(
                 event, ACTION, Weight.NORMAL, "{node} requested the fencing of {target}, and logged no result"
             )
-        elif not has_succeeded(event):
+        elif not event.has_succeeded:
             yield _logged(event, ACTION, Weight.ABNORMAL, "The fencing of {target} failed: {result}")
         elif event.seconds is not None:  # the other members only repeat the result
             target = event.target

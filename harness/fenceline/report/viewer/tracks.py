@@ -11,7 +11,7 @@ from fenceline.judge.timeline.registers import describe_operation
 from fenceline.model.event import Append, RegisterOperation, Reply, Request, Step
 from fenceline.model.verdict import Incident
 from fenceline.report.drawing import lanes, palette
-from fenceline.report.explanation.links import has_succeeded, timed_decisions
+from fenceline.report.explanation.links import timed_decisions
 from fenceline.report.merged_log import filled
 from fenceline.report.run_record import RunRecord
 from fenceline.report.stats import Duration
@@ -259,7 +259,7 @@ def _decision_bars(run: RunRecord) -> list[tuple[str | None, str, Bar]]:
     ):
         for span, event in timed_decisions(run, subject):
             is_over = event.kind.endswith(".end")
-            colours = _GREY if not is_over else _PLAIN if subject == "transition" or has_succeeded(event) else _BAD
+            colours = _GREY if not is_over else _PLAIN if subject == "transition" or event.has_succeeded else _BAD
             detail = filled(label + (": {result}" if is_over else ": no result was logged"), event)
             detail += filled(" ({input})", event) if event.input else ""
             node = str(event.on or event.node)

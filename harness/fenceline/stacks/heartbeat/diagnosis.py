@@ -9,7 +9,7 @@ from fenceline.judge.timeline.history import first_ns
 from fenceline.judge.timeline.intervals import FOREVER, Span
 from fenceline.report.explanation.diagnosis import Cause, Diagnosis, Wait, listed
 from fenceline.report.explanation.failure import cited
-from fenceline.report.explanation.links import SLOW_S, has_succeeded
+from fenceline.report.explanation.links import SLOW_S
 from fenceline.report.merged_log import filled
 
 
@@ -40,8 +40,8 @@ class HeartbeatDiagnosis(Diagnosis):
         ends = self.failure.decisions("fencing.end")
         for begin in self.failure.decisions("fencing.begin")[:1]:
             span, has_failed = (
-                Span(begin.t_ns, first_ns(end for end in ends if has_succeeded(end))),
-                not all(map(has_succeeded, ends)),
+                Span(begin.t_ns, first_ns(end for end in ends if end.has_succeeded)),
+                not all(end.has_succeeded for end in ends),
             )
             text = filled("{node} waited for the fencing of {target}", begin) + (", which failed" if has_failed else "")
             said = self.failure.complaint(span, begin.node, ["ipmi", "stonith"])
@@ -61,7 +61,7 @@ class HeartbeatDiagnosis(Diagnosis):
             )
             script = begin.resource.partition(" ")[0]
             said = failure.complaint(span.widened(SECOND, SECOND // 10), begin.node, [script])
-            if end in ends and end and not has_succeeded(end):
+            if end in ends and end and not end.has_succeeded:
                 is_application = any(term in script for term in failure.service_terms)
                 where = f"the configuration of {script}" if is_application else "that resource in haresources"
                 yield Wait(Span(begin.t_ns), Cause(f"{name} failed{said}", f"{where} on {begin.node}"), True)

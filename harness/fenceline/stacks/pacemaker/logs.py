@@ -8,6 +8,9 @@ COROSYNC_LOG, PACEMAKER_LOG = "/var/log/corosync/corosync.log", "/var/log/pacema
 _TIME = r"\w{3} +\d+ [\d:.]+ +"
 _OPERATION = r"(?P<action>\S+) operation for (?P<resource>\S+) on (?P<on>[^\s:]+)"
 _TRANSITION_KEY = r"transition_key=\d+:(?P<transition>\d+)"
+#: What precedes an agent's exit status in a result: "TEXT | ... rc=7", or nothing in "7 (TEXT)" before 2.0.4. The text
+#: differs between releases. An operation that did not complete has none (the controller's log_executor_event).
+BEFORE_EXIT_STATUS = r"(?:.*\|[^|]*\brc=)?"
 
 LOG_FORMAT = LogFormat(
     files=(COROSYNC_LOG, PACEMAKER_LOG),
@@ -28,7 +31,10 @@ LOG_FORMAT = LogFormat(
             "operation.begin",
             rf"Requesting local execution of {_OPERATION}(?:.*{_TRANSITION_KEY})?",
         ),
-        ("operation.end", rf"Result of {_OPERATION}: (?!Cancelled)(?P<result>[^|]+)"),
+        (
+            "operation.end",
+            rf"Result of {_OPERATION}: (?!Cancelled)(?={BEFORE_EXIT_STATUS}(?P<rc>\d{{1,3}})\b|)(?P<result>[^|]+)",
+        ),
         ("placement.refused", r"Preventing (?P<resource>\S+) from restarting (?P<why>[^|]+)"),
         ("placement.refused", r"(?P<resource>\S+) cannot run (?P<why>on \S+ due to reaching migration threshold)"),
         ("fencing.decided", r"(?:Cluster|Remote) node (?P<target>\S+) will be fenced: (?P<why>.+)"),

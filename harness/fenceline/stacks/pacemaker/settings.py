@@ -16,7 +16,7 @@ from fenceline.model.storage import storage_kinds_in
 from fenceline.model.strict import Name, SingleLine, Strict
 from fenceline.model.topology_view import TopologyView
 from fenceline.model.units import Duration, parse_duration
-from fenceline.stacks.pacemaker.logs import LOG_FORMAT, PACEMAKER_LOG
+from fenceline.stacks.pacemaker.logs import BEFORE_EXIT_STATUS, LOG_FORMAT, PACEMAKER_LOG
 
 
 class Dlm(Strict):
@@ -116,11 +116,11 @@ class PacemakerSettings(StackModel):
     )
     stop_log: ClassVar[tuple[str, str]] = (PACEMAKER_LOG, r"executing - rsc:(?P<resource>\S+) action:stop ")
     #: The messages that the controller logs (log_executor_event in daemons/controld/controld_execd.c, and
-    #: handle_fence_notification in controld_fencing.c). Before 2.0.4, a result reads "7 (not running)".
+    #: handle_fence_notification in controld_fencing.c). 1 is a generic error, and 7 is "not running".
     failure_log: ClassVar[tuple[str, str]] = (
         PACEMAKER_LOG,
         r"Result of monitor operation for (?P<resource>\S+) on \S+: "
-        r"(?:\d+ \()?(?:not running|(?:unknown )?error|Timed Out)",
+        rf"(?:{BEFORE_EXIT_STATUS}[17]\b|Timed [Oo]ut)",
     )
     fenced_log: ClassVar[tuple[str, str]] = (PACEMAKER_LOG, r"Peer (?P<target>\S+) was terminated \(")
     #: The default of dc-deadtime.

@@ -17,7 +17,6 @@ from fenceline.model.event import PoweredOff, View
 from fenceline.model.node_logs import LIVE
 from fenceline.report.explanation.diagnosis import Cause, Diagnosis, Wait, listed
 from fenceline.report.explanation.failure import Failure, cited
-from fenceline.report.explanation.links import has_succeeded
 from fenceline.report.explanation.observed_causes import UNFLUSHED, unflushed
 from fenceline.report.merged_log import filled
 from fenceline.stacks.pacemaker.diagnosis.fencing import Fencings
@@ -174,7 +173,7 @@ class PacemakerDiagnosis(Diagnosis):
     def _failures_before(self, t_ns: int) -> Iterator[Cause]:
         """Yield the failed operations to which the scheduler reacted at ``t_ns``, the latest first."""
         for span, event in reversed(self._service.operations):
-            if event.kind == "operation.end" and abs(t_ns - event.t_ns) < _REACTION_NS and not has_succeeded(event):
+            if event.kind == "operation.end" and abs(t_ns - event.t_ns) < _REACTION_NS and not event.has_succeeded:
                 resource, action, node = event.resource, event.action, event.on
                 cause = self._service.failed_operation(span, event)
                 policy = action != "stop" and self._cib.operation_text(resource, action, "on-fail=(?:fence|standby)")
@@ -229,7 +228,7 @@ class PacemakerDiagnosis(Diagnosis):
                 if event.action in ("start", "stop")
                 if boot_ns <= span.start_ns <= max(failure.end_ns, held.span.start_ns)
             ]
-            is_stopped = actions and actions[-1].action == "stop" and has_succeeded(actions[-1])
+            is_stopped = actions and actions[-1].action == "stop" and actions[-1].has_succeeded
             if is_stopped and actions[-1].t_ns in held.span:
                 unit = self._service.unit_settings(resource, held.node, "KillMode", "ExecStop", "Type")
                 text = f"the stop of {resource} on {held.node} reported success, but left it active"

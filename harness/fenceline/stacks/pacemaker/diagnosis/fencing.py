@@ -13,7 +13,6 @@ from fenceline.judge.timeline.node_states import OFF
 from fenceline.model.event import Decision
 from fenceline.report.explanation.diagnosis import Cause, Wait, listed
 from fenceline.report.explanation.failure import Failure, cited
-from fenceline.report.explanation.links import has_succeeded
 from fenceline.stacks.pacemaker.diagnosis.scheduler_input import Cib, SchedulerInputs, quoted
 
 #: No node boots and fences its peer within this time, so two such fencings were requested together.
@@ -46,10 +45,10 @@ class Fencings:
             ends = [end for end in self._ends if end.target == target and end.t_ns >= request.t_ns]
             stops_ns = [off.span.start_ns for off in failure.history.off(str(request.node))]
             end_ns = min(
-                [first_ns(end for end in ends if has_succeeded(end)), *(ns for ns in stops_ns if ns > request.t_ns)]
+                [first_ns(end for end in ends if end.has_succeeded), *(ns for ns in stops_ns if ns > request.t_ns)]
             )
             span, until_ns[request.node, target] = Span(request.t_ns, end_ns), end_ns
-            failed = first(end for end in ends if end.t_ns < end_ns and not has_succeeded(end))
+            failed = first(end for end in ends if end.t_ns < end_ns and not end.has_succeeded)
             # Without a device, the fencer waits for one until the request times out.
             cib = self._inputs.at(request.t_ns)
             lacks_device = end_ns == FOREVER and (self._lacks_device(cib, target) or _disabling_role(cib, target))
@@ -124,7 +123,7 @@ class Fencings:
     def false_confirmations(self) -> Iterator[Cause]:
         """Yield each fencing that was reported as done while its target kept running."""
         failure, history = self._failure, self._failure.history
-        for end in filter(has_succeeded, self._ends):
+        for end in (end for end in self._ends if end.has_succeeded):
             target, cib = end.target, self._inputs.at(end.t_ns)
             effects = {event.kind for event in fencing_events(history, target, Span(failure.span.start_ns, end.t_ns))}
             if effects == {"scsi.key"}:

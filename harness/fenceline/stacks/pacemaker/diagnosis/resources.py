@@ -14,7 +14,7 @@ from fenceline.model.booleans import PACEMAKER
 from fenceline.model.event import Decision
 from fenceline.report.explanation.diagnosis import Cause, Wait, listed
 from fenceline.report.explanation.failure import Failure
-from fenceline.report.explanation.links import SLOW_S, has_succeeded, timed_decisions
+from fenceline.report.explanation.links import SLOW_S, timed_decisions
 from fenceline.report.explanation.new_lines import sounds_like_error
 from fenceline.report.merged_log import filled
 from fenceline.stacks.pacemaker.diagnosis.placement import Placement
@@ -23,6 +23,8 @@ from fenceline.stacks.pacemaker.settings import PacemakerSettings
 
 #: The agents of the resources that Fenceline observes, apart from applications.
 _AGENTS = {"address": ":IP(?:v6)?addr", "mount": ":Filesystem$"}
+#: After this exit status, Pacemaker starts the resource nowhere (Pacemaker Administration, "OCF Return Codes").
+_OCF_ERR_CONFIGURED = 6
 
 
 class ServiceResources:
@@ -46,7 +48,7 @@ class ServiceResources:
         self.failed = [
             (span, event)
             for span, event in self.operations
-            if event.kind == "operation.end" and not has_succeeded(event) and event.resource in needed
+            if event.kind == "operation.end" and not event.has_succeeded and event.resource in needed
             if failure.history.ready_ns <= event.t_ns <= failure.span.end_ns
         ]
 
@@ -59,7 +61,7 @@ class ServiceResources:
             if span.seconds >= SLOW_S and span.overlaps(self._failure.outage) and event.action != "monitor"
         ]
         for span, event in slow:
-            if event.kind == "operation.end" and not has_succeeded(event):
+            if event.kind == "operation.end" and not event.has_succeeded:
                 if event.resource in needed or not needed:
                     yield Wait(span, self.failed_operation(span, event), is_obstacle=True)
             elif event.resource in needed or not needed:
@@ -94,7 +96,7 @@ class ServiceResources:
         """Describe the operation that took ``span`` and ended with ``event``."""
         resource, action, result = event.resource, event.action, event.result
         text, said = filled("the {action} of {resource} on {on} ", event), self._output(span, event)
-        if result.lower().startswith("timed out"):
+        if event.has_timed_out:
             timeout = self._cib.operation_text(resource, action, "timeout")
             durations = "" if action == "monitor" else self._durations(event)
             # More time does not help a start that has reported an error.
@@ -117,7 +119,7 @@ class ServiceResources:
             policy = cib.operation_text(resource, action, "on-fail=(?:block|ignore|stop)")
             if action == "stop" and PACEMAKER.is_false(cib.properties.get("stonith-enabled", "")):
                 policy = policy or quoted(cib.properties, "^stonith-enabled=")
-            if policy or event.result.startswith("not configured"):
+            if policy or event.rc == _OCF_ERR_CONFIGURED:
                 cause = self.failed_operation(span, event)
                 yield Cause(f"Pacemaker attempted no recovery after {cause.text}", listed(policy, cause.settings))
         nodes = sorted(cib.online_nodes(), key=lambda node: node == self._failure.old_owner)
