@@ -3,14 +3,17 @@
 from __future__ import annotations
 
 import base64
+import bz2
 import gzip
 import json
+import re
 from unittest import mock
 
 import pytest
 
 from fenceline.attach.audit import AuditLog
 from fenceline.core.clock import SECOND
+from fenceline.core.masking import KnownSecrets
 from fenceline.guest import agent
 from fenceline.judge import judge
 from fenceline.model.event import DECISION_SOURCE, Event
@@ -287,7 +290,9 @@ def test_known_secrets_are_masked_in_lines_and_decisions(node_logs, events, tmp_
     failure = "Result of start operation for db on rs-02: error ("
     lines = controld(f"{failure}Zq7x&001)"), controld("login Zq7x002 passwd=Zq7x003")
     node_logs.add_lines("rs-02", report(*lines), ARRIVED_NS)
-    saved = [event.data["line"] for event in (*node_logs.lines.events(), *events.events())]
+    assert "Zq7x002" in node_logs.lines.events()[-1].line  # otherwise a step that forbids it would pass
+    node_logs.close()
+    saved = [event.data["line"] for event in (*load_node_logs(tmp_path), *events.events())]
     assert saved == [f"{failure}...)", "login ... passwd=...", f"{failure}...)"]
 
 
@@ -320,3 +325,40 @@ def test_the_agent_reports_the_records_that_the_kernel_overwrote(monkeypatch, si
         stream = agent.LogStream({"kernel": True})
         reports = reports_of(stream) + reports_of(stream)
     assert reports[-1][1]["text"] == "[fenceline: 42 lines dropped]\n3,50,2,-;b"
+
+
+def test_scheduler_inputs_are_private_and_masked_like_the_messages_of_events(node_logs, events, tmp_path):
+    events.mask = KnownSecrets(["Zq7x001"]).mask
+    for number, content in enumerate((b"damaged Zq7x001", bz2.compress(b'<nvpair name="a" value="Zq7x001"/>'))):
+        part = {"name": f"pe-input-{number}.bz2", "offset": 0, "content": base64.b64encode(content)}
+        node_logs.add_file_part("rs-02", part)
+    node_logs.close()
+    (saved,) = tmp_path.glob("cluster/rs-02/*")
+    assert bz2.decompress(saved.read_bytes()) == b'<nvpair name="a" value="..."/>' and not saved.stat().st_mode & 0o77
+    events.record("stack", "rs-02", "state", {"failures": ["db: no login with Zq7x001"]})
+    assert "Zq7x001" not in events.events()[-1].to_json()
+
+
+@pytest.mark.parametrize(
+    ("action", "result", "has_succeeded"),
+    [
+        ("start", "OK | CIB update 5, graph action confirmed; call=6 key=db_start_0 rc=0", True),
+        ("start", "Any new wording | rc=0", True),
+        ("start", "Error occurred (the tool said rc=0) | call=6 rc=1", False),
+        ("stop", "Not running | call=6 rc=7", False),
+        ("probe", "Not running | call=6 rc=7", True),
+        ("probe", "7 (not running) | call=6", True),
+        ("monitor", "Promoted | call=6 rc=8", True),
+        ("monitor", "Active but degraded | call=6 rc=190", True),
+        ("monitor", "Not running | call=6 rc=7", False),
+        ("monitor", "not running | rc=7 call=6", False),
+        ("monitor", "Error occurred | call=6 rc=1", False),
+        ("monitor", "Timed out after 20s | call=6", False),
+        ("demote", "promoted (failed) | call=6 rc=9", False),
+    ],
+)
+def test_the_exit_status_decides_whether_an_operation_succeeded(node_logs, events, web, action, result, has_succeeded):
+    line = controld(f"Result of {action} operation for db on rs-02: {result}")
+    node_logs.add_lines("rs-02", report(line), ARRIVED_NS)
+    assert [event.has_succeeded for event in events.events()] == [has_succeeded]
+    assert bool(re.search(web.stack.failure_log[1], line)) is (action == "monitor" and not has_succeeded)

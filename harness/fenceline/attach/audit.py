@@ -9,7 +9,7 @@ from datetime import UTC, datetime
 from pathlib import Path
 
 from fenceline.core.errors import HostError
-from fenceline.core.masking import Secrets, mask
+from fenceline.core.masking import KnownSecrets, Secrets
 from fenceline.core.project import ADOPTION_FOLDER
 
 #: The log's path in a project.
@@ -24,25 +24,21 @@ class AuditLog:
     def __init__(self, path: Path | None) -> None:
         self.path = path
         self.entries: list[str] = []
-        self._secrets: list[str] = []
+        self._secrets = KnownSecrets()
         self._lock = threading.Lock()
 
     def add_secret(self, value: str) -> None:
         """Mask ``value`` from now on, wherever it appears."""
-        if value and value not in self._secrets:
-            self._secrets = sorted([*self._secrets, value], key=len, reverse=True)
+        self._secrets.add([value])
 
     def add_secrets_in(self, folder: Path) -> None:
         """Mask the secrets of the configuration files below ``folder``, which need not exist."""
         files = [path for path in sorted(folder.rglob("*")) if path.is_file() and ADOPTION_FOLDER not in path.parts]
-        for value in Secrets((path.name, path.read_text(errors="replace")) for path in files).distinctive:
-            self.add_secret(value)
+        self._secrets.add(Secrets((path.name, path.read_text(errors="replace")) for path in files).distinctive)
 
     def masked(self, text: str) -> str:
         """Return ``text`` without secrets."""
-        for secret in self._secrets:
-            text = text.replace(secret, "...")
-        return mask(text)
+        return self._secrets.mask(text)
 
     def record(self, machine: str, command: str, text: str | None = None) -> None:
         """Log a ``command`` with the input ``text``, before it is sent to ``machine``.

@@ -5,17 +5,19 @@ from __future__ import annotations
 import contextlib
 import os
 import shlex
+from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
 
 from fenceline.core.errors import FencelineError
-from fenceline.core.paths import create_file
-from fenceline.model.node_logs import CLUSTER_FOLDER, LIVE, SETTINGS_FILE
+from fenceline.core.paths import create_file, replace_file
+from fenceline.model.node_logs import CLUSTER_FOLDER, LIVE, PRIVATE_FILES, SETTINGS_FILE
 
 _DUMP_TIMEOUT_S, _MAX_DUMP_ATTEMPTS = 3, 3
+_MAX_LOG_BYTES = 2_000_000
 #: Prints the lines of the configuration files, without comments. An explanation quotes them, because a scenario or a
 #: user's set-up may have changed what the topology says.
-_PRINT_FILES = (
+PRINT_FILES = (
     "find /etc -maxdepth 5 -type f -size -128k -regextype egrep "
     r"-regex '.*\.(conf|cnf|cf|cfg|ya?ml|res|service)|/etc/(default/.*|.*/default|fstab|exports|.*resources)' "
     r"-exec grep -HIvE '^\s*([#;]|$)' {} +"
@@ -31,7 +33,7 @@ class GuestLogs:
 
     def link_consoles(self, folder: Path) -> None:
         """Link the console logs into the ``folder`` of a scenario that reuses the cluster. They span its whole life."""
-        folder.mkdir(parents=True, exist_ok=True)
+        folder.mkdir(0o700, parents=True, exist_ok=True)
         for node in self._cluster.topology.nodes:
             link = folder / f"{node}.log"
             if not link.exists():
@@ -42,15 +44,15 @@ class GuestLogs:
 
         The first member that answers provides them. Nothing is saved if none does, or if the stack has no such dump.
         """
-        cluster, dump = self._cluster, self._cluster.topology.stack.log_format.dump
-        if dump is None:
+        cluster, log_format = self._cluster, self._cluster.topology.stack.log_format
+        if log_format.dump is None:
             return
-        name, command = Path(dump[0]), list(dump[1])
+        name, command = log_format.dump_file(moment), list(log_format.dump[1])
         for node in [node for node in cluster.topology.cluster_nodes if cluster.is_running(node)][:_MAX_DUMP_ATTEMPTS]:
             with contextlib.suppress(FencelineError, OSError):
                 text = cluster.stack.command(command, node, within=_DUMP_TIMEOUT_S)
                 text = cluster.log.mask(text)
-                create_file(folder, f"{CLUSTER_FOLDER}/{name.stem}-{moment}{name.suffix}", text)
+                create_file(folder, f"{CLUSTER_FOLDER}/{name}", text, 0o600)
                 if cluster.log.node_logs is not None:
                     cluster.log.node_logs.add_dump(node, text)
                 return
@@ -68,24 +70,32 @@ class GuestLogs:
             self._cluster.progress.notice(f"{folder}: the guests' logs are incomplete: {error.strerror}")
 
     def _collect(self, folder: Path) -> None:
-        cluster = self._cluster
-        for node in cluster.topology.service_nodes:
-            target = folder / node
-            target.mkdir(parents=True, exist_ok=True)
-            if node not in cluster.machines or not cluster.is_running(node):
-                (target / "missing.txt").write_text(f"{node} is not running; `fenceline logs` has its last lines\n")
-                continue
-            session = cluster.session(node)
-            try:
-                for path in cluster.stack.logs:
-                    result = session.run(f"tail -c 2000000 {path}", within=20, check=False)
-                    (target / Path(path).name).write_text(result.out)
-                journal = session.run(
-                    "journalctl -b --no-pager -o short-monotonic | tail -n 3000", within=20, check=False
+        for node in self._cluster.topology.nodes:
+            for name, text in self._files(node):
+                (folder / node).mkdir(parents=True, exist_ok=True)
+                replace_file(
+                    folder / node / name, self._cluster.log.mask(text), 0o600 if name in PRIVATE_FILES else 0o644
                 )
-                (target / "journal.txt").write_text(journal.out)
-                live = shlex.quote(cluster.topology.stack.log_format.live_settings)
-                command = f"({_PRINT_FILES}; timeout 5 sh -c {live} | sed s/^/{LIVE}:/) | {_WITHOUT_SECRETS}"
-                (target / SETTINGS_FILE).write_text(cluster.log.mask(session.run(command, within=20, check=False).out))
-            except FencelineError as error:
-                (target / "missing.txt").write_text(f"{error}\n")
+
+    def _files(self, node: str) -> Iterator[tuple[str, str]]:
+        """Yield (file name, text) for ``node``. The console is among them, because its original is private."""
+        cluster = self._cluster
+        with contextlib.suppress(FileNotFoundError), (cluster.consoles / f"{node}.log").open("rb") as console:
+            console.seek(max(0, console.seek(0, os.SEEK_END) - _MAX_LOG_BYTES))
+            yield "console.txt", console.read(_MAX_LOG_BYTES).decode(errors="replace").replace("\r", "")
+        if node not in cluster.topology.service_nodes:
+            return
+        if node not in cluster.machines or not cluster.is_running(node):
+            yield "missing.txt", f"{node} is not running; `fenceline logs` has its last lines\n"
+            return
+        log_format = cluster.topology.stack.log_format
+        live, logs = shlex.quote(log_format.live_settings), log_format.files + log_format.debug_files
+        commands = {Path(path).name: f"tail -c {_MAX_LOG_BYTES} {path}" for path in logs} | {
+            "journal.txt": "journalctl -b --no-pager -o short-monotonic | tail -n 3000",
+            SETTINGS_FILE: f"({PRINT_FILES}; timeout 5 sh -c {live} | sed s/^/{LIVE}:/) | {_WITHOUT_SECRETS}",
+        }
+        try:
+            for name, command in commands.items():
+                yield name, cluster.session(node).run(command, within=20, check=False).out
+        except FencelineError as error:
+            yield "missing.txt", f"{error}\n"

@@ -8,11 +8,13 @@ from __future__ import annotations
 
 import html
 import itertools
+import json
 import re
-from collections.abc import Collection, Iterable, Iterator
+from collections.abc import Callable, Collection, Iterable, Iterator
 from contextlib import contextmanager
 from datetime import datetime
 from pathlib import PurePosixPath
+from urllib.parse import quote as url_quote
 
 from fenceline.core.errors import FencelineError
 from fenceline.core.terminal import printable
@@ -244,8 +246,15 @@ def masked_errors() -> Iterator[None]:
     try:
         yield
     except FencelineError as error:
-        error.message, error.detail = mask(error.message), mask(error.detail)
+        mask_error(error, mask)
         raise
+
+
+def mask_error(error: BaseException, mask_text: Callable[[str], str]) -> None:
+    """Apply ``mask_text`` to the message of ``error``."""
+    error.args = tuple(mask_text(argument) if isinstance(argument, str) else argument for argument in error.args)
+    if isinstance(error, FencelineError):
+        error.message, error.detail = mask_text(error.message), mask_text(error.detail)
 
 
 class Secrets:
@@ -350,6 +359,26 @@ class Secrets:
             elif _may_be_secret(value) and not is_computed:
                 secret_spans.setdefault(text, []).append((start, end))
         return secret_spans
+
+
+class KnownSecrets:
+    """The real secrets of a running cluster, which are masked wherever they appear."""
+
+    def __init__(self, values: Iterable[str] = ()) -> None:
+        self._spellings: set[str] = set()
+        self.add(values)
+
+    def add(self, values: Iterable[str]) -> None:
+        """Mask ``values`` from now on, also as XML, JSON and URLs spell them."""
+        for value in filter(None, values):
+            xml = html.escape(value)
+            self._spellings |= {value, xml, xml.replace("&#x27;", "'"), xml.replace("&#x27;", "&apos;")}
+            self._spellings |= {json.dumps(value)[1:-1], url_quote(value), url_quote(value, safe="")}
+        self._pattern = _any_of(self._spellings, "", "")
+
+    def mask(self, text: str) -> str:
+        """Return ``text`` without these secrets, and without those that ``mask`` recognises."""
+        return mask(self._pattern.sub("...", text))
 
 
 def with_throwaway_keys(texts: dict[str, str]) -> dict[str, str]:

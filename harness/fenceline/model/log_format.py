@@ -44,6 +44,7 @@ class LogFormat:
 
     Attributes:
         files: The log files in the guests.
+        debug_files: Further log files, which are only copied after a run that did not pass.
         prefixes: Each matches the start of one form of line, with the optional groups ``source`` and ``level``.
         decisions: (event kind, pattern) for the messages that become events. The named groups are the event's data.
         omitted: Matches the lines that are too bulky to be streamed.
@@ -61,6 +62,12 @@ class LogFormat:
     saved_files: Mapping[str, str] = field(default_factory=dict)
     dump: tuple[str, tuple[str, ...]] | None = None
     live_settings: str = ":"
+    debug_files: tuple[str, ...] = ()
+
+    def dump_file(self, moment: str) -> str:
+        """Return the name under which the ``dump`` is saved "before" or "after" a run, such as cib-before.xml."""
+        assert self.dump is not None
+        return self.dump[0].replace(".", f"-{moment}.", 1)
 
     def parse(self, file: str, line: str) -> ParsedLine:
         """Split ``line`` of ``file``. A line of an unknown form is kept whole, with the file's name as its source."""

@@ -23,6 +23,9 @@ OPEN_FILE, FILE = "logs.jsonl", "logs.jsonl.gz"
 CLUSTER_FOLDER = "cluster"
 #: The file in logs/NODE with the lines of that node's configuration, each as "PATH:TEXT".
 SETTINGS_FILE = "settings.txt"
+#: Patterns for the parts of a run folder that may have secrets which Fenceline does not know. Only their owner can read
+#: them, and neither Allure nor the generated CI files get them.
+PRIVATE_FILES = (f"{CLUSTER_FOLDER}/**", "captures/**", "consoles/**", SETTINGS_FILE)
 #: The PATH of a setting that the running software reported.
 LIVE = "live"
 MAX_LINES, _MAX_LINE_BYTES = 500_000, 16 * 1024

@@ -27,11 +27,20 @@ from fenceline.model.strict import Strict
 from fenceline.model.topology import Topology
 
 RESULT = "result.json"
-_FORMAT = 3  # increase it when the layout of a result, or what discovery writes into it, changes
+_FORMAT = 4  # increase it when the layout of a result, or what discovery writes into it, changes
 _MEMBER_MEMORY = "1G"  # with 512M, the kernel kills Corosync when pcsd runs too
 _RECIPE = Path(__file__).parents[1] / "machines" / "recipe"
 #: What a project has beside a playbook in its top folder. Hidden folders there are left out too.
-_PROJECT_FILES = ("features", "reports", "steps", "topologies", "conftest.py", "pytest.ini")
+_PROJECT_FILES = (
+    "features",
+    "reports",
+    "steps",
+    "topologies",
+    "conftest.py",
+    "pytest.ini",
+    "allure-results",
+    "junit.xml",
+)
 _NEVER_INPUTS = (".git", "__pycache__", "*.retry", "*.log", ".*.swp", "*~")
 #: The environment variables that tell Ansible where its settings, roles and modules are.
 _ANSIBLE_VARIABLES = ("ANSIBLE_CONFIG", "ANSIBLE_ROLES_PATH", "ANSIBLE_COLLECTIONS_PATH", "ANSIBLE_LIBRARY")
@@ -45,6 +54,7 @@ class ProvisionResult(Strict):
         description: The discovered sections of the topology.
         images: The key of the blank image of each machine that was provisioned.
         secret: The cluster's secret in hexadecimal. The disks contain the keys and passwords that derive from it.
+        user_secrets: The playbook's or script's own secrets, which are masked in every run.
         started_units: By machine, the units that ran at the end, but are not enabled.
         search_paths: The ``tree_hash`` of each further path that Ansible may have read. A relative one starts at
             the working folder.
@@ -56,6 +66,7 @@ class ProvisionResult(Strict):
     description: dict[str, Any]
     images: dict[str, str]
     secret: str
+    user_secrets: list[str] = []
     started_units: dict[str, list[str]]
     search_paths: dict[str, str]
     budget: dict[str, Any]

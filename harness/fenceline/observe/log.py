@@ -20,6 +20,15 @@ from fenceline.observe.log_file import LogFile
 
 Predicate = Callable[[Event], bool]
 Listener = Callable[[Event], None]
+#: The fields of events that may quote a node. The judge decides by the others.
+_MESSAGE_FIELDS = frozenset(
+    ("change", "command", "error", "evidence", "failures", "line", "problems", "reason", "cleaned")
+)
+
+
+def unmasked(text: str) -> str:
+    """The ``mask`` of a cluster without real secrets: Fenceline has generated them, or ``adopt`` has replaced them."""
+    return text
 
 
 class NodeLogSink(Protocol):
@@ -34,7 +43,7 @@ class NodeLogSink(Protocol):
     def add_dump(self, node: str, text: str) -> None: ...
     def drop_notes(self) -> list[LoggedLine]: ...
     def forget_begun(self, node: str) -> None: ...
-    def move_to(self, folder: Path) -> None: ...
+    def move_to(self, folder: Path | None) -> None: ...
     def close(self) -> None: ...
 
 
@@ -58,8 +67,8 @@ class EventLog:
         self.path: Path | None = None
         #: Where the nodes' own logs go during this segment. They are discarded while this is None.
         self.node_logs: NodeLogSink | None = None
-        #: Removes secrets from the text of a node. Only an attached cluster has real ones.
-        self.mask: Callable[[str], str] = lambda text: text
+        #: Removes secrets from the text of a node. ``emit`` applies it to the messages in each event.
+        self.mask: Callable[[str], str] = unmasked
         self._changed = threading.Condition()
         self._events: list[Event] = []
         self._segment = 0
@@ -91,6 +100,7 @@ class EventLog:
 
         A write error gives the run the verdict BROKEN and ends the file. Later events are kept in memory only.
         """
+        event = self._masked(event)
         with self._changed:
             for stored in self._events_to_store(event):
                 self._append(stored)
@@ -100,6 +110,18 @@ class EventLog:
                 listener(event)
             except Exception as error:  # the listener's bug must not stop the observer
                 self._record_broken(f"a listener of the event log failed at {event.kind}: {error!r}")
+
+    def _masked(self, event: Event) -> Event:
+        if self.mask is unmasked or not (fields := _MESSAGE_FIELDS.intersection(event.data)):
+            return event
+
+        def masked(value: Any) -> Any:
+            if isinstance(value, list | tuple):
+                return list(map(masked, value))
+            return self.mask(value) if isinstance(value, str) else value
+
+        data = event.data | {name: masked(event.data[name]) for name in fields}
+        return Event(event.t_ns, event.source, event.node, event.kind, data, event.late_ns)
 
     def _events_to_store(self, event: Event) -> Iterable[Event]:
         """Return the events to store when ``event`` arrives. Subclasses may hold events back."""

@@ -3,12 +3,14 @@
 from __future__ import annotations
 
 import base64
+import bz2
 import contextlib
 import gzip
 import re
 import threading
 from collections import defaultdict
-from dataclasses import dataclass, replace
+from dataclasses import dataclass
+from functools import partial
 from pathlib import Path
 from typing import Any
 
@@ -17,9 +19,9 @@ from fenceline.core.paths import create_file, replace_file
 from fenceline.model.event import DECISION_SOURCE, Event, LoggedLine
 from fenceline.model.log_format import SYSTEM_LOGS, LogFormat
 from fenceline.model.node_logs import CLUSTER_FOLDER, FILE, OPEN_FILE
-from fenceline.observe.log import EventLog
+from fenceline.observe.log import EventLog, unmasked
 
-_MAX_FILES_BYTES = 64 * 2**20
+_MAX_FILES_BYTES, _MAX_UNPACKED_BYTES = 64 * 2**20, 16 * 2**20
 #: Enough for a line that the agent has cut, with its note.
 _MAX_LINE_LENGTH = 4000
 _DAY_S = 86_400
@@ -58,7 +60,8 @@ class NodeLogs:
     """The logs of all nodes during the run in ``folder``. Decisions go to ``events``, the run's event log.
 
     Attributes:
-        lines: The lines so far, in the form that ``fenceline.model.node_logs`` describes.
+        lines: The lines so far, in the form that ``fenceline.model.node_logs`` describes. Only the saved ones are
+            masked: a step that looks for a leaked password must find it.
         markers: {a marker line that was written to a log: whether it has arrived}. These are not among ``lines``.
         unproven: {node: why its logs may be incomplete}, according to its latest marker lines.
 
@@ -67,7 +70,7 @@ class NodeLogs:
     """
 
     def __init__(self, folder: Path, log_format: LogFormat, events: EventLog) -> None:
-        self.lines = EventLog(folder / OPEN_FILE, events.clock)
+        self.lines, self._saved = EventLog(None, events.clock), EventLog(folder / OPEN_FILE, events.clock)
         self._folder, self._format, self._events = folder, log_format, events
         self.markers: dict[str, bool] = {}
         self.unproven: dict[str, str] = {}
@@ -97,25 +100,25 @@ class NodeLogs:
             if line.message in self.markers:
                 self.markers[line.message] = True
                 continue
-            line = replace(line, message=self._events.mask(line.message))
+            message = self._events.mask(line.message)
             age_s = 0.0 if line.clock_s is None else clock_s - line.clock_s
             if file not in SYSTEM_LOGS:
                 age_s = (age_s + _DAY_S / 2) % _DAY_S - _DAY_S / 2  # across midnight
             t_ns = arrived_ns - round(min(max(age_s, min_age_s), max_age_s) * SECOND)
             # The error of the conversion differs between reports, and must not reorder the lines of a file.
             t_ns = self._last_ns[node, file] = max(t_ns, self._last_ns.get((node, file), t_ns))
-            category = "decision" if any(self._format.decisions_in(line.message)) else line.level
+            category = "decision" if any(self._format.decisions_in(message)) else line.level
             with self._lock:
                 if self._is_closed:
                     return
                 if not self._streams.setdefault((node, file, category), _Stream(arrived_ns)).admit(arrived_ns):
                     continue
                 tag = None if line.tag in ("", line.level) else line.tag
-                self.lines.add(
-                    LoggedLine(source=line.source, node=node, level=line.level, line=line.message, tag=tag, t_ns=t_ns)
-                )
+                logged = partial(LoggedLine, source=line.source, node=node, level=line.level, tag=tag, t_ns=t_ns)
+                raw = self.lines.add(logged(line=line.message))
+                self._saved.add(raw if message == line.message else logged(line=message))
             if category == "decision":
-                self._record_decisions(node, line.source, line.message, t_ns)
+                self._record_decisions(node, line.source, message, t_ns)
 
     def drop_notes(self) -> list[LoggedLine]:
         """Return a line for each stream that has exceeded its limit, at the time of its latest dropped line."""
@@ -174,10 +177,10 @@ class NodeLogs:
         for line in text.splitlines():
             self._record_decisions(node, "configuration", line.strip()[:_MAX_LINE_LENGTH], self._events.clock.now_ns())
 
-    def move_to(self, folder: Path) -> None:
-        """Keep all lines and files in the run folder ``folder`` instead."""
-        self._folder = folder
-        self.lines.move_to(folder / OPEN_FILE)
+    def move_to(self, folder: Path | None) -> None:
+        """Keep all lines and files in the run folder ``folder`` instead, or for now only in memory."""
+        self._folder = folder or self._folder
+        self._saved.move_to(folder and folder / OPEN_FILE)
 
     def close(self) -> None:
         """Compress the lines, and save the files. Idempotent. If the disk is full, the uncompressed lines stay."""
@@ -186,8 +189,8 @@ class NodeLogs:
                 return
             self._is_closed = True
         for note in self.drop_notes():
-            self.lines.emit(note)
-        self.lines.close()
+            self._saved.emit(self.lines.add(note))
+        self._saved.close()
         with contextlib.suppress(OSError):
             replace_file(self._folder / FILE, gzip.compress((self._folder / OPEN_FILE).read_bytes(), 6, mtime=0))
             (self._folder / OPEN_FILE).unlink()
@@ -196,7 +199,16 @@ class NodeLogs:
                 # A node that lost its power may use a name again.
                 counts[node, name] += 1
                 prefix = f"{counts[node, name]}-" if counts[node, name] > 1 else ""
-                create_file(self._folder, f"{CLUSTER_FOLDER}/{node}/{prefix}{name}", bytes(content))
+                with contextlib.suppress(OSError):  # a node may lose its power while it writes the file
+                    path = f"{CLUSTER_FOLDER}/{node}/{prefix}{name}"
+                    create_file(self._folder, path, self._masked_file(name, bytes(content)), 0o600)
+
+    def _masked_file(self, name: str, content: bytes) -> bytes:
+        if self._events.mask is unmasked:
+            return content
+        if name.endswith(".bz2"):
+            return bz2.compress(self._masked_file("", bz2.BZ2Decompressor().decompress(content, _MAX_UNPACKED_BYTES)))
+        return self._events.mask(content.decode(errors="replace")).encode()
 
 
 def _matching_begin(begun: list[Event], end: dict[str, str]) -> Event | None:

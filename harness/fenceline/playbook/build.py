@@ -18,6 +18,7 @@ from pathlib import Path
 from fenceline.core import lock
 from fenceline.core.cache import file_sizes
 from fenceline.core.errors import HostError, MachineError
+from fenceline.core.masking import KnownSecrets
 from fenceline.core.paths import create_file
 from fenceline.core.progress import Progress
 from fenceline.host import rootless
@@ -34,6 +35,7 @@ from fenceline.observe.log import EventLog
 from fenceline.playbook import mirror_proxy
 from fenceline.playbook.discovery import discover
 from fenceline.playbook.runner import SCRIPT_SSH_CONFIG, Runner, require_programs, search_paths
+from fenceline.playbook.user_secrets import configured_secrets, vault_values
 from fenceline.provision.cached_disks import copy_disk, package_list
 from fenceline.provision.cluster import ClusterOptions, ProvisionedCluster
 from fenceline.provision.guests import Guests
@@ -106,6 +108,8 @@ def _build_draft(blank: Topology, provision: Provision, draft: Path, progress: P
         cluster = ProvisionedCluster(blank, EventLog(), logs / "consoles", options, progress)
         try:
             cluster.up()
+            user_secrets = vault_values(provision, paths, cluster.folder)
+            cluster.log.mask = KnownSecrets(user_secrets).mask
             listener = cluster.fabric.tcp_socket()
             listener.bind((str(harness_address(blank, blank.networks_with("management")[0])), mirror_proxy.PORT))
             mirrors = {name: uri for each, _ in archives.values() for name, uri in each.items()}
@@ -117,6 +121,7 @@ def _build_draft(blank: Topology, provision: Provision, draft: Path, progress: P
                 _require_same_inputs(provision, inputs)
                 with progress.step("discovering the cluster"):
                     found = discover(cluster, progress)
+            user_secrets |= configured_secrets(cluster, found.files)
             for command, consequence in _NEEDS_GENERATOR.items():
                 if nodes := [node for node in releases if cluster.session(node).run(command, 120, check=False).out]:
                     not_tested.append(consequence.format(", ".join(nodes)))
@@ -135,6 +140,7 @@ def _build_draft(blank: Topology, provision: Provision, draft: Path, progress: P
         description=found.description | {"not_tested": not_tested},
         images={node: images[node].key for node in releases},
         secret=cluster.secret.hex(),
+        user_secrets=sorted(user_secrets),
         started_units=started,
         search_paths=paths,
         budget=dataclasses.asdict(found.budget),

@@ -131,7 +131,7 @@ class Runner:
         """
         name = self._provision.program.name
         status = self._run_playbook() if self._provision.ansible else self._run_script()
-        output = self._log.read_text(errors="replace")
+        output = self._cluster.log.mask(self._log.read_text(errors="replace"))
         if status:
             outcome = f"failed with exit status {status}" if status > 0 else "was killed"
             raise ProvisionError(f"{name} {outcome}, and nothing was cached; log: {self._log}", failure_text(output))
@@ -222,7 +222,10 @@ class Runner:
             has_ended = process.wait_exit(pid, 0.2)
             for line in reader.read().splitlines():
                 if re.match(shown, line):
-                    latest, quiet = line.rstrip(" *")[:160], Deadline(HOST_CLOCK, _PROGRESS_INTERVAL_S)
+                    latest, quiet = (
+                        self._cluster.log.mask(line).rstrip(" *")[:160],
+                        Deadline(HOST_CLOCK, _PROGRESS_INTERVAL_S),
+                    )
                     self._progress(latest)
             if quiet.has_passed:
                 quiet = Deadline(HOST_CLOCK, _PROGRESS_INTERVAL_S)

@@ -17,6 +17,7 @@ from fenceline.cluster.agents import Agents
 from fenceline.cluster.cluster import Cluster
 from fenceline.core.disk_space import is_caused_by_full_disk
 from fenceline.core.errors import ClusterError, FencelineError, HostError, MachineError
+from fenceline.core.masking import KnownSecrets
 from fenceline.core.progress import Progress
 from fenceline.faults.base import FaultControl
 from fenceline.faults.provisioned import PROVISIONED
@@ -44,7 +45,7 @@ from fenceline.observe.append_client import AppendClient
 from fenceline.observe.capture import Capture
 from fenceline.observe.client import ClientObserver, RoutedClientObserver
 from fenceline.observe.host import HostObserver
-from fenceline.observe.log import EventLog
+from fenceline.observe.log import EventLog, unmasked
 from fenceline.observe.loop import ObserverLoop
 from fenceline.observe.register_clients import RegisterClients
 from fenceline.observe.wire import WireObserver
@@ -104,6 +105,7 @@ class ProvisionedCluster(Cluster):
         self.options = options or ClusterOptions()
         self._snapshot, self._saved = snapshot, snapshot.read_state() if snapshot else None
         self._result = cached_result(topology)
+        log.mask = KnownSecrets(self._result.user_secrets).mask if self._result else unmasked
         new_secret = bytes.fromhex(self._result.secret) if self._result else log.clock.random_bytes(32, "secrets")
         #: All keys and passwords derive from it.
         self.secret = self._saved.secret if self._saved else new_secret
@@ -163,7 +165,7 @@ class ProvisionedCluster(Cluster):
         )
         self.journal = open_journal(self.identity, self._undo)
         self.folder = make_folder(topology, self.identity, self.journal, self._secrets, self._undo)
-        self.consoles.mkdir(parents=True, exist_ok=True)
+        self.consoles.mkdir(0o700, parents=True, exist_ok=True)
         self.fabric = make_fabric(
             self.options.driver, self.options.uri, self.identity, topology, self.journal, self.clock
         )

@@ -16,6 +16,7 @@ import allure_commons
 from allure_commons.types import AttachmentType
 
 from fenceline.model.event import Append, DiskWrite, Event, Reply
+from fenceline.model.node_logs import PRIVATE_FILES
 from fenceline.model.verdict import Judgement, Verdict
 from fenceline.report.pages import phases_html, results_html
 
@@ -183,5 +184,6 @@ def _attach_file(
 
 
 def _log_files(folder: Path) -> Iterator[Path]:
-    yield from sorted((folder / "consoles").glob("*.log"))
-    yield from sorted(path for path in (folder / "logs").rglob("*") if path.is_file())
+    yield from sorted(
+        path for path in (folder / "logs").rglob("*") if path.is_file() and path.name not in PRIVATE_FILES
+    )

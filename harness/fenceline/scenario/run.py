@@ -9,6 +9,7 @@ from __future__ import annotations
 import contextlib
 import hashlib
 import json
+import os
 import platform
 import re
 import shutil
@@ -170,7 +171,7 @@ class Run:
         """Keep the logs in memory only, so that forked processes can ``continue_from`` this run."""
         assert self.log.node_logs is not None
         self.log.move_to(None)
-        self.log.node_logs.lines.move_to(None)
+        self.log.node_logs.move_to(None)
 
     def continue_from(self, paused: Run) -> None:
         """Take over the logs and files of the run ``paused``, as if this run had made them. Instead of ``begin``."""
@@ -197,7 +198,7 @@ class Run:
             "begun": datetime.now(UTC).isoformat(timespec="seconds"),
             **build_facts(),
             "host_kernel": platform.release(),
-            "host": platform.node(),
+            "host": os.environ.get("FENCELINE_HOST") or platform.node(),
             "repetition": self.info.repetition,
             **({} if self.log.clock.time_scale == 1 else {"time_scale": self.log.clock.time_scale}),
             **({"repeated": True} if self.info.is_repeated else {}),

@@ -14,6 +14,7 @@ from typing import Any
 import pytest
 
 from fenceline.core.errors import CheckFailed, ClusterSilent, FaultError, Undecided
+from fenceline.core.masking import mask_error
 from fenceline.model.event import Step
 from fenceline.model.verdict import Harm
 from fenceline.scenario.anchors import IS_ANCHORED
@@ -85,6 +86,8 @@ class StepLog:
     def end(self, text: str, error: BaseException | None = None, harm: Harm | None = None) -> None:
         """Record the end of a step, which may have raised ``error``. ``harm`` is what its failure means."""
         self.is_running, self._recorded = False, error
+        if error:  # pytest and Allure will print it too
+            mask_error(error, self._context.run.log.mask)
         # pytest appends the values of the failed expression to the message of an assert statement.
         message = error and (str(error).partition("\nassert ")[0] or type(error).__name__)
         self._record(Step(text=text, status=_status(error), error=message or None, harm=harm if error else None))

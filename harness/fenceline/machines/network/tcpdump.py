@@ -27,7 +27,7 @@ class Tcpdump:
     def __init__(
         self, in_fabric: Callable[[Sequence[str]], list[str]], bridge: str, path: Path, snap_length: int, size: int
     ) -> None:
-        path.parent.mkdir(parents=True, exist_ok=True)
+        path.parent.mkdir(0o700, parents=True, exist_ok=True)
         # tcpdump must die with this process, or its open socket would keep the namespace alive.
         command = [
             "setpriv", "--pdeathsig", "KILL",

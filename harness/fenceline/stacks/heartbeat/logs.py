@@ -8,6 +8,7 @@ _SCRIPTS = r"/etc/(?:ha\.d/+resource|init)\.d/"
 
 LOG_FORMAT = LogFormat(
     files=("/var/log/ha-log",),
+    debug_files=("/var/log/ha-debug",),
     prefixes=(
         r"\w{3} +\d+ [\d:]+ \S+ (?P<source>[\w-]+): \[\d+\]: (?P<level>\w+):",
         r"[\d/]+_[\d:]+ +(?:/[^\s(]*/)?(?P<source>[^\s\[]+)\[\d+\]:\s+(?:(?P<level>[A-Za-z]+):)?",

@@ -26,7 +26,7 @@ class PcapFile:
         self._snap_length, self._size = snap_length, size
         self._number = 0
         self._error: OSError | None = None
-        path.parent.mkdir(parents=True, exist_ok=True)
+        path.parent.mkdir(0o700, parents=True, exist_ok=True)
         self._open()
         switch.passing.append(self._write_frame)
 

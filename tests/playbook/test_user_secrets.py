@@ -1,0 +1,32 @@
+"""The values of an Ansible vault are found, whatever their names are."""
+
+from __future__ import annotations
+
+import shutil
+import subprocess
+
+import pytest
+
+from fenceline.core.masking import KnownSecrets
+from fenceline.model.provision import Provision
+from fenceline.playbook.user_secrets import vault_values
+
+
+@pytest.mark.integration
+@pytest.mark.skipif(shutil.which("ansible-vault") is None, reason="no Ansible: apt-get install ansible")
+def test_files_and_inline_values_are_decrypted_beside_a_vault_with_another_password(tmp_path):
+    def encrypted(text: str, key: str, *command: str) -> str:
+        (tmp_path / key).write_text(key)
+        arguments = ["ansible-vault", *command, f"--vault-password-file={key}"]
+        return subprocess.run(arguments, cwd=tmp_path, input=text, text=True, capture_output=True, check=True).stdout
+
+    (tmp_path / "vault.yml").write_text(encrypted("colour: [MARKER&one]\nport: 80\n", "key", "encrypt"))
+    (tmp_path / "production.yml").write_text(encrypted("a: UNUSED-value", "other-key", "encrypt"))
+    (tmp_path / "site.yml").write_text(
+        encrypted("MARKER: {two", "key", "encrypt_string", "--stdin-name=x") + "\nabc: 1"
+    )
+    provision = Provision(ansible=str(tmp_path / "site.yml"), arguments=("--vault-password-file", "key", "-v"))
+    before = set(tmp_path.iterdir())
+    secrets = KnownSecrets(vault_values(provision, (), tmp_path))
+    assert secrets.mask("colour 80 MARKER&one MARKER&amp;one MARKER%26one MARKER: {two") == "colour 80" + " ..." * 4
+    assert set(tmp_path.iterdir()) == before
