@@ -10,10 +10,12 @@ from pathlib import Path
 
 import pytest
 
+from fenceline.chaos.disk_limit import enforce_limit
 from fenceline.cli import main
 from fenceline.cli.commands.chaos import output_folder
 from fenceline.core.errors import HostError
 from fenceline.core.project import Project, ProjectError
+from fenceline.model.load import dump_topology
 from fenceline.report.retention import delete_expired
 from fenceline.scenario.run import Run
 
@@ -60,7 +62,7 @@ def test_foreign_folders_and_the_targets_of_links_stay(project):
     for path in (no_run, link, expired / "link", expired):
         os.utime(path, (0, 0), follow_symlinks=False)
     delete_expired(project, print)
-    assert set(project.runs.iterdir()) == {renamed, no_run, link} and (outside / "run.json").exists()
+    assert set(project.runs.iterdir()) == {renamed, no_run, link, expired} and (outside / "run.json").exists()
 
 
 def test_a_campaign_that_is_resumed_stays(project):
@@ -115,3 +117,42 @@ def test_a_folder_stays_if_the_user_has_added_to_its_name(project, monkeypatch, 
         os.utime(path, (0, 0))
     delete_expired(project, print)
     assert folder.exists() == bool(suffix)
+
+
+def expire(project: Project) -> None:
+    for path in project.root.rglob("*"):
+        os.utime(path, (0, 0))
+    delete_expired(project, print)
+
+
+@pytest.mark.parametrize("difference", ["", "check", "kind", "suspect", "log"])
+def test_a_campaign_stays_until_a_later_one_has_the_evidence_of_its_finding(project, difference):
+    same = {"check": "single mount", "kind": "twice", "suspect": "hang", "log": "events.jsonl"}
+    for day, values in enumerate((same, same | {difference: "other"}), 1):
+        run = old_folder(project.campaigns, day, inner="episodes/00000/run") / "episodes/00000/run"
+        result = {"check": values["check"], "verdict": "FAIL", "problems": [{"kind": values["kind"], "start_ns": day}]}
+        (run / "verdict.json").write_text(json.dumps({"verdict": "FAIL", "results": [result]}))
+        (run / "../outcome.json").write_text(
+            json.dumps({"violations": [{"suspects": [values["suspect"]], "incident": day}]})
+        )
+        (run / values["log"]).touch()
+    expire(project)
+    assert len(list(project.campaigns.iterdir())) == (2 if difference else 1)
+
+
+@pytest.mark.parametrize("is_disk_limit", [False, True])
+def test_only_the_files_that_fenceline_wrote_are_deleted(project, web, is_disk_limit):
+    run = old_folder(project.campaigns, 1, inner="episodes/00000/run") / "episodes/00000/run"
+    (run / "topology.yaml").write_text(dump_topology(web))
+    own = "consoles/rs-01.log logs/rs-01/corosync.log cluster/cib-after.xml cluster/rs-02/2-pe-warn-0.bz2"
+    foreign = "notes.md ../notes.txt logs/rs-01/mine.log cluster/cib-fixed.xml ../copy/name.txt ../copy/run.json"
+    for name in f"{own} captures/service.pcap0 {foreign}".split():
+        (run / name).parent.mkdir(parents=True, exist_ok=True)
+        (run / name).write_text("run")
+    if is_disk_limit:
+        list(enforce_limit(run.parents[1], 0, ["00000"]))
+    else:
+        expire(project)
+    assert {os.path.relpath(path, run) for path in project.campaigns.rglob("*") if path.is_file()} == set(
+        foreign.split()
+    )

@@ -7,7 +7,6 @@ from __future__ import annotations
 
 import contextlib
 import math
-import shutil
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field
 from datetime import UTC, datetime
@@ -37,6 +36,7 @@ from fenceline.core.errors import HostError
 from fenceline.core.interrupts import uninterrupted
 from fenceline.model.documents import parse_yaml
 from fenceline.model.verdict import Verdict
+from fenceline.report.own_files import delete_own_files
 
 #: This many worker crashes in a row end the campaign, because the cause must be common to all workers.
 _MAX_CRASHES = 3
@@ -155,7 +155,7 @@ class Campaign:
                 finished[episode.number] = outcome
         for episode in self.store.unfinished():
             if episode.number not in finished:
-                shutil.rmtree(self._episode_folder(episode.number), ignore_errors=True)  # It will be run again.
+                self._discard(episode.number)  # It will be run again.
         reserve.close()
         if was_busy:
             self.reap()  # a worker may have been killed, or interrupted between two steps
@@ -176,6 +176,10 @@ class Campaign:
     def _episode_folder(self, number: int) -> Path:
         return self.folder / EPISODES / f"{number:05d}"
 
+    def _discard(self, number: int) -> None:
+        with contextlib.suppress(OSError):
+            delete_own_files(self._episode_folder(number))
+
     def _submit(self, number: int) -> None:
         require_space(self.folder)
         begun = datetime.now(UTC).isoformat(timespec="seconds")
@@ -185,7 +189,7 @@ class Campaign:
             self.store.begin(number, text, begun)
         else:
             text = episode.schedule
-        shutil.rmtree(self._episode_folder(number), ignore_errors=True)  # Left by an interrupted attempt.
+        self._discard(number)  # Left by an interrupted attempt.
         topology = parse_schedule(parse_yaml(text), "campaign").topology
         self._submitted_s[number] = self.clock()
         self.workers.submit(
@@ -266,7 +270,7 @@ class Campaign:
 
     def _record(self, number: int, outcome: Outcome) -> None:
         if self._is_broken_by_full_disk(number, outcome):
-            shutil.rmtree(self._episode_folder(number), ignore_errors=True)  # It will be run again.
+            self._discard(number)  # It will be run again.
             raise DiskFullError(self.folder)
         self._unrecorded[number] = outcome
         is_first = self.store.end(number, outcome, outcome.seconds)

@@ -5,12 +5,14 @@ It is an SQLite file that survives ``kill -9``, so no episode is lost or counted
 
 from __future__ import annotations
 
+import fcntl
 import os
 import sqlite3
 from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass, replace
 from datetime import datetime
 from pathlib import Path
+from typing import IO
 
 import yaml
 
@@ -20,11 +22,11 @@ from fenceline.chaos.plan import CampaignPlan
 from fenceline.chaos.schedule import check_topology_path, parse_schedule
 from fenceline.core.disk_space import reporting_full_disk
 from fenceline.core.errors import FencelineError
-from fenceline.core.paths import confined, database_file
+from fenceline.core.paths import confined, database_file, plain_file
 from fenceline.model.documents import parse_yaml
 from fenceline.report.allure_html import RESULTS
 
-STORE_FILE = "campaign.sqlite"
+STORE_FILE, LOCK_FILE = "campaign.sqlite", "campaign.lock"
 EPISODES = "episodes"
 #: The table ``fact`` has "plan" (the plan's hash) and "spent" (the running time in seconds). The table ``worker_time``
 #: has the seconds for which each finished episode occupied its worker.
@@ -37,7 +39,7 @@ CREATE TABLE IF NOT EXISTS worker_time (number INTEGER PRIMARY KEY, seconds REAL
 
 
 class CampaignFileError(FencelineError):
-    """The file is not a campaign, or belongs to another plan."""
+    """The file is not a campaign, belongs to another plan, or is in use."""
 
     status = 2
 
@@ -68,11 +70,25 @@ def episodes_by_finding(episodes: Iterable[Episode]) -> dict[Finding, list[Episo
     return groups
 
 
+def _lock(folder: Path) -> IO[str]:
+    """Reserve the campaign in ``folder`` until the result is closed or this process ends. Workers do not inherit it."""
+    file = plain_file(folder / LOCK_FILE).open("a")
+    try:
+        fcntl.lockf(file, fcntl.LOCK_EX | fcntl.LOCK_NB)
+    except (BlockingIOError, PermissionError):
+        file.close()
+        raise CampaignFileError(
+            f"{folder}: this campaign is still running in another process: wait for it or stop it, or name another "
+            "folder with --output"
+        ) from None
+    return file
+
+
 class CampaignStore:
     """Opens the campaign of ``plan`` in ``folder``, or creates it.
 
     Raises:
-        CampaignFileError: If the existing file is not a campaign, or belongs to another plan.
+        CampaignFileError: If the existing file is not a campaign, belongs to another plan, or is in use.
         DiskFullError: If there is no space for the file.
         UnsafePathError: If the campaign would write, or remove files, through a symbolic link out of ``folder``.
     """
@@ -86,6 +102,7 @@ class CampaignStore:
         try:
             with reporting_full_disk(folder):
                 folder.mkdir(parents=True, exist_ok=True)
+                self._lock = _lock(folder)
                 # Each change must be on the disk before the campaign acts on it.
                 self._db = sqlite3.connect(self.path, timeout=30, isolation_level=None)
                 self._db.execute("PRAGMA synchronous = FULL")
@@ -186,3 +203,4 @@ class CampaignStore:
     def close(self) -> None:
         """Close the file."""
         self._db.close()
+        self._lock.close()

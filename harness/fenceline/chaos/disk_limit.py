@@ -3,9 +3,10 @@
 from __future__ import annotations
 
 import contextlib
-import shutil
 from collections.abc import Iterable, Sequence
 from pathlib import Path
+
+from fenceline.report.own_files import delete_own_files
 
 #: The files that are kept of an episode that passed.
 SUMMARY_FILES = frozenset(
@@ -17,12 +18,8 @@ CONSOLES = "consoles"
 
 def trim(folder: Path) -> None:
     """Remove the large files from the run folders in ``folder``. The results and the timeline stay."""
-    for path in sorted(folder.rglob("*"), reverse=True):
-        with contextlib.suppress(OSError):  # A file may vanish meanwhile.
-            if path.is_dir() and not path.is_symlink():
-                path.rmdir()  # Fails unless it is empty.
-            elif path.name not in SUMMARY_FILES and path.parent.name != CONSOLES:
-                path.unlink()
+    with contextlib.suppress(OSError):
+        delete_own_files(folder, keep=lambda path: path.name in SUMMARY_FILES or path.parent.name == CONSOLES)
 
 
 def size_bytes(folder: Path) -> int:
@@ -41,7 +38,7 @@ def enforce_limit(base: Path, limit_bytes: int, order: Sequence[str]) -> Iterabl
         The name of each subfolder from which something was removed.
     """
     total = size_bytes(base)
-    for remove in (trim, shutil.rmtree):
+    for remove in (trim, delete_own_files):
         for name in order:
             if total <= limit_bytes:
                 return

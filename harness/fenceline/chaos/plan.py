@@ -15,6 +15,7 @@
 from __future__ import annotations
 
 import hashlib
+from collections.abc import Callable, Sequence
 from pathlib import Path
 from typing import Protocol
 
@@ -114,14 +115,17 @@ class Plan(Strict):
         return stream.weighted_choice(names, [self.profiles[name] for name in names]), stream.below(2**32)
 
 
-def load_plan(path: Path | str) -> Plan:
-    """Read the plan in the file ``path``.
+def load_plan(path: Path | str, default_topologies: Callable[[], Sequence[str]] = tuple) -> Plan:
+    """Read the plan in the file ``path``. ``default_topologies`` is called if it lists none.
 
     Raises:
         PlanError: If it cannot be read or is invalid.
     """
     path = Path(path)
+    raw = read_mapping(path, PlanError, "topologies, profiles, time")
+    if "topologies" not in raw and (names := default_topologies()):
+        raw["topologies"] = names
     try:
-        return Plan.model_validate(read_mapping(path, PlanError, "topologies, profiles, time"))
+        return Plan.model_validate(raw)
     except ValidationError as error:
         raise PlanError(errors_text(str(path), error)) from error

@@ -1,13 +1,13 @@
-"""Deletes a project's old runs and campaigns. The history and the latest failures stay."""
+"""Deletes a project's old runs and campaigns. The history and the latest evidence of each finding stay."""
 
 from __future__ import annotations
 
 import contextlib
 import os
 import re
-import shutil
 from collections.abc import Callable, Iterator
 from pathlib import Path
+from typing import Any
 
 from fenceline.core.clock import HOST_CLOCK
 from fenceline.core.interrupts import uninterrupted
@@ -16,6 +16,7 @@ from fenceline.core.project import KEEP_DAYS_INI, Project
 from fenceline.model.documents import parse_json
 from fenceline.model.run_folder import original_name, read_run_facts, read_run_file, without_repetition
 from fenceline.model.verdict import Verdict
+from fenceline.report.own_files import delete_own_files
 
 #: The name of a run's or a campaign's folder: its start time and its title.
 _GENERATED_NAME = re.compile(r"\d{8}T\d{6}(\.\d{3})?-[\w-]*")
@@ -25,8 +26,8 @@ _DAY_S = 86_400
 def delete_expired(project: Project, progress: Callable[[str], object]) -> None:
     """Delete the runs and campaigns of ``project`` in which nothing has changed for its ``keep_days``.
 
-    A folder stays if it is in use (``core.lock.mark_in_use``), or has the latest run of a test with a verdict other
-    than PASS. A folder that cannot be deleted is reported to ``progress``.
+    A folder stays if it is in use (``core.lock.mark_in_use``), or has the latest run with some finding. Files that
+    Fenceline did not write stay too. A folder that cannot be deleted is reported to ``progress``.
 
     Raises:
         ProjectError: If the setting is invalid.
@@ -61,13 +62,28 @@ def _runs_in(folder: Path) -> list[Path]:
 
 
 def _failures(folder: Path, runs: list[Path]) -> Iterator[tuple[str, ...]]:
-    """Yield (test or campaign, topology, verdict) for each of the ``runs`` in ``folder`` that did not pass."""
+    """Yield a key for each distinct way in which the ``runs`` in ``folder`` did not pass."""
     for run in runs:
-        with contextlib.suppress(FileNotFoundError, ValueError, LookupError, TypeError):  # it was never judged
-            if (verdict := parse_json(read_run_file(run, "verdict.json"))["verdict"]) != Verdict.PASS:
+        with contextlib.suppress(FileNotFoundError, ValueError, LookupError, TypeError, AttributeError):  # not judged
+            if (judgement := parse_json(read_run_file(run, "verdict.json")))["verdict"] != Verdict.PASS:
                 facts = read_run_facts(run)
                 test = without_repetition(facts["origin"]) if facts.get("repeated") else facts["origin"]
-                yield test if run == folder else folder.name.partition("-")[2], facts["topology"], str(verdict)
+                name = test if run == folder else folder.name.partition("-")[2]
+                # A run whose log the disk limit has removed cannot replace a complete one.
+                for evidence in ("verdict", "log") if (run / "events.jsonl").exists() else ("verdict",):
+                    yield from ((name, facts["topology"], evidence, repr(key)) for key in _findings(run, judgement))
+
+
+def _findings(run: Path, judgement: dict[str, Any]) -> Iterator[object]:
+    """Yield the verdict, each check that did not pass with its kinds of problem, and an episode's violations."""
+    yield judgement["verdict"]
+    for result in judgement.get("results", ()):
+        if result["verdict"] not in (Verdict.PASS, Verdict.NOT_APPLICABLE):
+            for problem in result.get("problems") or [{}]:
+                yield result["check"], result["verdict"], problem.get("kind"), problem.get("service")
+    with contextlib.suppress(FileNotFoundError):  # a violation also names the suspected faults
+        for violation in parse_json(read_run_file(run.parent, "outcome.json")).get("violations", ()):
+            yield violation | {"incident": 0}
 
 
 def _delete_if_idle(folder: Path, limit_s: float) -> bool:
@@ -79,7 +95,7 @@ def _delete_if_idle(folder: Path, limit_s: float) -> bool:
         if not try_lock(fd):
             return False
         with uninterrupted():  # the rest of a folder would not be recognised again
-            shutil.rmtree(folder)
+            delete_own_files(folder)
         return True
     finally:
         os.close(fd)

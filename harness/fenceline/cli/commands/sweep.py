@@ -92,7 +92,7 @@ def sweep(args: argparse.Namespace) -> int:
 
 def _keep_for_resuming(folder: Path, store: CampaignStore) -> bool:
     """After Ctrl-C, return whether the sweep can be resumed. If no run had finished, remove its folder."""
-    from fenceline.chaos.campaign_store import EPISODES
+    from fenceline.chaos.campaign_store import EPISODES, LOCK_FILE
     from fenceline.model.run_folder import NAME_FILE
 
     if any(episode.outcome is not None for episode in store.episodes()):
@@ -100,6 +100,7 @@ def _keep_for_resuming(folder: Path, store: CampaignStore) -> bool:
         return True
     store.close()
     store.path.unlink()
+    (folder / LOCK_FILE).unlink()
     with contextlib.suppress(OSError):  # Other files in the folder are not ours to remove.
         (folder / EPISODES).rmdir()
         (folder / NAME_FILE).unlink(missing_ok=True)
