@@ -9,16 +9,20 @@ Feature: Requirements for every cluster
     Then "<service>" relocates to the standby within <seconds> seconds
     And the VIP never had two owners
 
+    @acceptance
+    Examples:
+      | topology           | service | seconds |
+      | web-nfs-heartbeat  | web     | 30      |
+      | lvs-keepalived     | web     | 5       |
+      | haproxy-keepalived | web     | 5       |
+
     Examples:
       | topology           | service | seconds |
       | web-iscsi-qdevice  | web     | 45      |
-      | web-nfs-heartbeat  | web     | 30      |
       | ledger-iscsi       | ledger  | 30      |
       | ledger-drbd        | ledger  | 45      |
       | mysql-iscsi        | mysql   | 45      |
       | ha-nfs             | nfs     | 45      |
-      | lvs-keepalived     | web     | 5       |
-      | haproxy-keepalived | web     | 5       |
 
   @everywhere
   Scenario Outline: The service moves to the standby on request

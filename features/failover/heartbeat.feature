@@ -2,7 +2,7 @@ Feature: Heartbeat loss
   The link between the nodes is cut. Neither node knows whether the other is alive, so a node must fence its peer before
   it takes over.
 
-  @smoke @fencing @control @tour
+  @smoke @fencing @control @tour @acceptance
   Scenario: Heartbeat cut triggers fence then relocate
     Given the topology "web-iscsi" is up and "web" is answering
     When the heartbeat network of the active node is cut

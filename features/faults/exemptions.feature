@@ -110,7 +110,7 @@ Feature: Exemptions
 
   # unreliable links
   # With some seeds, a node may rejoin and take over without fencing (docs/reference/defects.md).
-  @fencing
+  @fencing @known_defect
   Scenario: The membership keeps changing while heartbeats are lost
     Given the topology "web-iscsi" is up and "web" is answering
     When 25 % of the packets on the heartbeat network are dropped

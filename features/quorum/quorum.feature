@@ -1,7 +1,7 @@
 Feature: Quorum
   A partition without quorum must not run any service.
 
-  @quorum @fencing
+  @quorum @fencing @acceptance
   Scenario: A fully isolated node is fenced and the majority takes over
     Given the topology "web-iscsi-3" is up and "webservice" is answering
     When all networks of the active node are cut
@@ -21,7 +21,7 @@ Feature: Quorum
     And no service ran without quorum
     And the file system was never mounted on two nodes
 
-  @quorum
+  @quorum @acceptance
   Scenario: No service runs after quorum is lost
     Given the topology "web-iscsi-3" is up and "webservice" is answering
     And the fencing device of the standby does not answer

@@ -26,9 +26,13 @@ Feature: Cluster file system
     And every node reads the same of "farm"
     And no acknowledged record of "farm" is lost
 
+    @acceptance
     Examples:
       | topology   |
       | gfs2-iscsi |
+
+    Examples:
+      | topology   |
       | gfs2-drbd  |
 
   @storage @fencing

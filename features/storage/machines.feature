@@ -2,7 +2,7 @@ Feature: Virtual machines as cluster resources
   Every host mounts one OCFS2 file system that holds the disk images of all virtual machines. If a host fails, its
   machines start on another host. A planned move is a live migration. No machine may ever run on two hosts.
 
-  @storage @fencing
+  @storage @fencing @acceptance
   Scenario: A virtual machine restarts on another host when its host loses power
     Given the topology "kvm-machines" is up and "guest-1" is answering
     When 20 records have been acknowledged by "guest-1" within 30 seconds

@@ -13,9 +13,13 @@ Feature: Database failover
     And the file system was never mounted on two nodes
     And nothing was taken over before the fencing
 
+    @acceptance
     Examples:
       | topology    |
       | mysql-iscsi |
+
+    Examples:
+      | topology    |
       | mysql-drbd  |
 
   @storage @fencing

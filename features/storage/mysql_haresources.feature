@@ -2,7 +2,7 @@ Feature: MySQL pair on Heartbeat and DRBD
   haresources lists drbddisk, the file system, the address and the database's init script. The cluster has a ping group
   with ipfail and no STONITH. Heartbeat monitors only nodes, so it does not recover a service that stops or hangs.
 
-  @storage
+  @storage @acceptance
   Scenario: MySQL fails over when the master loses power
     Given the topology "mysql-drbd-heartbeat" is up and "mysql" is answering
     When 50 records have been acknowledged by "mysql" within 30 seconds

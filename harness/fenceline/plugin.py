@@ -44,7 +44,9 @@ from fenceline.scenario.names import (
     is_scenario,
     marker_option,
     marker_options,
+    own_repeat_count,
     parameter_markers,
+    repetition_of,
     title_of,
 )
 from fenceline.scenario.options import (
@@ -67,6 +69,7 @@ from fenceline.scenario.result_output import (
     reraise_interrupt,
     show_failure_text,
 )
+from fenceline.scenario.selection import Selection
 from fenceline.scenario.session_summary import IS_SCENARIO, RUN_FOLDER, SessionSummary
 
 if TYPE_CHECKING:
@@ -83,8 +86,9 @@ _MARKERS = (
     f"{FENCELINE}(*topologies, service=None, changes=None, repeat=1, gates=()): run the test on each topology",
     f"{REPEAT}(N): run the scenario N times",
     f"{GATE}(gate): a limit for a percentile of the failover time, from a tag such as @p95(10s)",
-    "acceptance: a generated scenario: what the cluster must survive",
+    "acceptance: what the cluster must survive",
     "known_bad: the cluster has a seeded defect, and the named invariant must be violated",
+    "known_defect: the cluster software fails this scenario with some seeds; a violated invariant counts as xfail",
     "control: a known_bad scenario without its defect; every invariant must hold",
 )
 
@@ -136,6 +140,7 @@ def pytest_configure(config: pytest.Config) -> None:
         config.pluginmanager.register(AllureBridge(config, is_scenario, history), "fenceline-allure")
     _check_attach_options(config)
     option_gates(config)  # report a malformed one now
+    config.pluginmanager.register(Selection(config), "fenceline-selection")
     summary = SessionSummary()
     if not hasattr(config, "workerinput"):
         begin_session()
@@ -187,6 +192,8 @@ def _configure_remote_runs(config: pytest.Config, summary: SessionSummary) -> No
             "fenceline: scenarios that run on other hosts support neither -n (each worker sets its own number of "
             "clusters) nor --fenceline-deb (the files are on this host)"
         )
+    if option(config, "time-budget") is not None:
+        raise pytest.UsageError("fenceline: --time-budget does not apply on other hosts: lower --repeat instead")
     target, allure, progress = _remote_target(config), config.getoption("--alluredir", None), TerminalWriter(config)
     options = option_arguments(config, "seed", "boot-seed", "repeat", "rebuild", "release", "time-scale")
     options += option_arguments(config, "no-snapshots")
@@ -260,8 +267,7 @@ def pytest_generate_tests(metafunc: pytest.Metafunc) -> None:
         and FENCELINE in metafunc.fixturenames
     ):
         metafunc.parametrize(FENCELINE, marker.args, indirect=True)
-    tag = definition.get_closest_marker(REPEAT)
-    count = option(metafunc.config, "repeat") or marker_option(definition, "repeat") or (tag.args[0] if tag else 1)
+    count = option(metafunc.config, "repeat") or own_repeat_count(definition)
     count = max([count, *(gate.min_runs for gate in gates_of(definition))])
     if count > 1:
         metafunc.fixturenames.append(REPETITION_PARAMETER)
@@ -298,6 +304,8 @@ def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item
     items[:] = group_by_cluster(items)
     driver = option(config, "driver")
     for item in scenarios:
+        if item.get_closest_marker("known_defect"):
+            item.add_marker(pytest.mark.xfail(reason="a known defect", raises=InvariantViolated, strict=False))
         for needed in DRIVERS:
             if item.get_closest_marker(needed):
                 chosen = resolve_driver_name(driver, option(config, "libvirt-uri"))
@@ -482,7 +490,7 @@ def fenceline_pool(request: pytest.FixtureRequest) -> Iterator[ClusterPool]:
 def fenceline_context(request: pytest.FixtureRequest, fenceline_pool: ClusterPool) -> Iterator[ScenarioContext]:
     """The ``ScenarioContext`` of the current scenario: its run, and its cluster once a step has brought one up."""
     from fenceline.scenario.context import ScenarioContext
-    from fenceline.scenario.forked_test import boot_seed_of, repetition_of
+    from fenceline.scenario.forked_test import boot_seed_of
     from fenceline.scenario.run import Run, RunInfo
 
     config, repetition = request.config, repetition_of(request.node)
@@ -673,6 +681,8 @@ def pytest_runtest_makereport(
         setattr(report, _SWEEP_POINTS, item.stash[_POINTS])
     if report.failed and call.when == "call" and call.excinfo:
         show_failure_text(item, report, call.excinfo.value)
+    if context and report.failed and (masked := context.run.log.mask(report.longreprtext)) != report.longreprtext:
+        report.longrepr = masked  # a traceback shows the values of arguments
     if report.failed and call.excinfo and is_scenario(item) and _hit_full_disk(item, call.excinfo.value):
         report.longrepr = f"BROKEN: {DiskFullError(_runs_dir(item.config))}"
         _stop_for_full_disk(item.session, _runs_dir(item.config))
@@ -729,9 +739,12 @@ def _conclude(item: pytest.Item, error: BaseException | None) -> None:
     Raises:
         InvariantViolated, NotJudged: If the run did not pass, unless ``error`` fails the test already.
     """
+    from fenceline.core.masking import mask_error
     from fenceline.scenario.step_log import SKIPS
 
     context = item.stash[_CONTEXT]
+    if error is not None:
+        mask_error(error, context.run.log.mask)
     try:
         judgement = context.finish(error)
     except Exception as failure:
@@ -844,6 +857,7 @@ def pytest_bdd_after_step(request: pytest.FixtureRequest, step: Step) -> None:
         context.steps.end(_text_of(step))
 
 
+@pytest.hookimpl(tryfirst=True)  # Allure must get the error with its secrets masked
 def pytest_bdd_step_error(
     request: pytest.FixtureRequest, step: Step, step_func: Callable, exception: BaseException
 ) -> None:

@@ -4,6 +4,8 @@
 REPETITION_PARAMETER = "fenceline_repetition"
 #: How many repetitions or episodes in virtual time start from one formed cluster.
 RUNS_PER_BOOT = 10
+#: The reason with which pytest skips a repetition that does not fit into ``--fenceline-time-budget``.
+OUT_OF_TIME = "the time budget is used up"
 
 
 def repetition_seed(session_seed: int, repetition: int) -> int:

@@ -22,6 +22,7 @@ from allure_commons.types import LabelType
 from allure_commons.utils import md5
 
 from fenceline.core.paths import replace_file
+from fenceline.core.repetition import OUT_OF_TIME
 from fenceline.model.verdict import Verdict
 from fenceline.report.allure_metadata import SLOWER_TAG, write_downtimes
 from fenceline.report.history import Figures
@@ -99,6 +100,7 @@ def merge_runs(folder: Path, history: Sequence[Figures]) -> None:
     begun_ms = min(run["start"] for run in runs.values())
     for history_id, paths in scenarios.items():
         own = [runs[path] for path in paths]
+        own = [run for run in own if OUT_OF_TIME not in run.get("statusDetails", {}).get("message", "")] or own
         row = _row_of(own, rows)
         result = _merged(own, row)
         if row:

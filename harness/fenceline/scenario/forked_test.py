@@ -18,7 +18,7 @@ import pytest
 from _pytest.runner import runtestprotocol
 
 from fenceline.core.errors import FencelineError
-from fenceline.core.repetition import REPETITION_PARAMETER, boot_repetition, repetition_seed
+from fenceline.core.repetition import boot_repetition, repetition_seed
 from fenceline.faults import FAULTS
 from fenceline.host.fork import ForkDied, InterruptedWithResult
 from fenceline.judge.registry import all_invariants
@@ -27,7 +27,7 @@ from fenceline.report.allure_bridge import adopt_result, current_test
 from fenceline.scenario.feature_checks import step_definitions
 from fenceline.scenario.feature_file import cluster_key, steps_of
 from fenceline.scenario.gates import gates_of
-from fenceline.scenario.names import CONTEXT_FIXTURE
+from fenceline.scenario.names import CONTEXT_FIXTURE, repetition_of
 from fenceline.scenario.options import option, project_of
 from fenceline.scenario.pool import ClusterPool
 from fenceline.scenario.step_requirements import matched_steps, topology_of
@@ -57,11 +57,6 @@ class _Result:
     should_fail: bool | str = False
     allure: Any = None
     was_interrupted: bool = False
-
-
-def repetition_of(item: pytest.Item) -> int | None:
-    """Return the number of the repetition that ``item`` runs, from 1, or None if it is not repeated."""
-    return getattr(getattr(item, "callspec", None), "params", {}).get(REPETITION_PARAMETER)
 
 
 def boot_seed_of(item: pytest.Item) -> int:

@@ -42,6 +42,17 @@ def marker_option(item: Any, name: str) -> Any:
     return next(reversed(marker_options(item, name)), None)
 
 
+def own_repeat_count(item: Any) -> int:
+    """Return how often the scenario ``item`` asks to be run, by its marker or its tag."""
+    tag = item.get_closest_marker(REPEAT)
+    return int(marker_option(item, "repeat") or (tag.args[0] if tag else 1))
+
+
+def repetition_of(item: Any) -> int | None:
+    """Return the number of the repetition that ``item`` runs, from 1, or None if it is not repeated."""
+    return getattr(getattr(item, "callspec", None), "params", {}).get(REPETITION_PARAMETER)
+
+
 def title_of(item: Any) -> str:
     """Return the title of a scenario: that in its feature file, or else its test id without the parameters."""
     template = getattr(item.parent, "templates", {}).get(item.originalname)

@@ -5,6 +5,8 @@ Each option has a ``--fenceline-`` name. Most also work without that prefix, unl
 
 from __future__ import annotations
 
+import argparse
+import re
 from pathlib import Path
 from typing import Any, get_args
 
@@ -18,7 +20,27 @@ from fenceline.model.release import Release
 
 #: The ini option for the folders in which every feature file is a Fenceline feature.
 FEATURES_INI = "fenceline_features"
+#: The ini option for the tag of the scenarios that run unless the user chooses others.
+DEFAULT_TAG_INI = "fenceline_default_tag"
 _PREFIX = "--fenceline-"
+
+
+def _parse_shard(text: str) -> tuple[int, int]:
+    match = re.fullmatch(r"(\d+)/(\d+)", text)
+    if not (match and 1 <= int(match[1]) <= int(match[2])):
+        raise argparse.ArgumentTypeError(f"{text!r} is no shard; write 1/3 for the first of three")
+    return int(match[1]), int(match[2])
+
+
+def _parse_time_budget(text: str) -> float:
+    from fenceline.model.units import parse_duration
+
+    try:
+        return parse_duration(text)
+    except ValueError as error:
+        raise argparse.ArgumentTypeError(str(error)) from None
+
+
 _OPTIONS: dict[str, dict[str, Any]] = {
     "driver": {
         "choices": (*drivers.driver_names(), ATTACH),
@@ -31,6 +53,14 @@ _OPTIONS: dict[str, dict[str, Any]] = {
         "help": f"with the driver {ATTACH}: really inject the faults, instead of printing them",
     },
     "yes": {"action": "store_true", "help": "with --live: do not ask before the first fault"},
+    "all": {"action": "store_true", "help": f"also run the scenarios without the tag that {DEFAULT_TAG_INI} names"},
+    "shard": {"type": _parse_shard, "metavar": "K/N", "help": "divide the tests into N parts, and run only part K"},
+    "time-budget": {
+        "type": _parse_time_budget,
+        "metavar": "TIME",
+        "help": "with --repeat: run the repetitions in rounds, and start none after this time, such as 90min; "
+        "every scenario still runs once, or as often as its tags and gates require",
+    },
     "exclude": {
         "action": "append",
         "default": [],
@@ -109,7 +139,7 @@ _OPTIONS: dict[str, dict[str, Any]] = {
     },
 }
 #: Other plugins are likely to use these.
-_HAVE_NO_SHORT_NAME = ("seed", "boot-seed", "exclude", "point", "gate", "certificates")
+_HAVE_NO_SHORT_NAME = ("all", "shard", "seed", "boot-seed", "exclude", "point", "gate", "certificates")
 
 
 def add_options(parser: pytest.Parser) -> None:
@@ -119,6 +149,7 @@ def add_options(parser: pytest.Parser) -> None:
         group.addoption(_PREFIX + name, **settings)
     trust.add_options(group.addoption, _PREFIX.removeprefix("--"))
     parser.addini(TOPOLOGIES_INI, f"folders of the project's own topologies (default: {TOPOLOGIES})", type="paths")
+    parser.addini(DEFAULT_TAG_INI, "run only the scenarios with this tag, unless a path, -k or -m selects others")
     parser.addini(KEEP_DAYS_INI, "delete runs and campaigns after this many days, except the latest failures")
     parser.addini(
         FEATURES_INI,

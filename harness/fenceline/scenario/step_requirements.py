@@ -169,32 +169,37 @@ def topology_of(
     Raises:
         TopologyError: If the topology does not exist, is invalid with the overrides, or lacks the service.
     """
+    if (given := given_topology(steps)) is None:
+        return None
+    name, service, changes = given
+    topology = load_with_overrides(name, project_folders, changes, "the scenario", release)
+    if topology.is_blank:  # its services are known only when the scenario has provisioned it
+        return None
+    if service not in topology.services:
+        raise TopologyError(
+            f"the topology {name!r} has no service {service!r}; it has {', '.join(topology.services) or 'none'}"
+        )
+    if topology.stack.start == "never":
+        raise TopologyError(
+            f"the topology {name!r} never starts its cluster software (stack.start): nothing "
+            "answers there; it is for `fenceline up`"
+        )
+    return topology
+
+
+def given_topology(steps: Iterable[Any]) -> tuple[str, str, dict[str, Any] | None] | None:
+    """Return (topology, service, overrides) as a scenario's ``steps`` name them, or None if they bring up no cluster.
+
+    Raises:
+        TopologyError: If the overrides are not YAML.
+    """
     for step in steps:
-        match = _GIVEN.match(step.name)
-        if match is None:
-            continue
-        changes = None
-        if match[3]:
+        if match := _GIVEN.match(step.name):
             try:
-                changes = parse_yaml(step.docstring or "")
+                changes = parse_yaml(step.docstring or "") if match[3] else None
             except yaml.YAMLError as error:
                 raise TopologyError(f"the changes to the topology {match[1]!r} are not YAML: {error}") from error
-        topology = load_with_overrides(
-            match[1], project_folders, changes if isinstance(changes, dict) else None, "the scenario", release
-        )
-        if topology.is_blank:  # its services are known only when the scenario has provisioned it
-            return None
-        if match[2] not in topology.services:
-            raise TopologyError(
-                f"the topology {match[1]!r} has no service {match[2]!r}; it has "
-                f"{', '.join(topology.services) or 'none'}"
-            )
-        if topology.stack.start == "never":
-            raise TopologyError(
-                f"the topology {match[1]!r} never starts its cluster software (stack.start): nothing "
-                "answers there; it is for `fenceline up`"
-            )
-        return topology
+            return match[1], match[2], changes if isinstance(changes, dict) else None
     return None
 
 

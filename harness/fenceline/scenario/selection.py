@@ -1,0 +1,101 @@
+"""Which of the collected scenarios run: the project's default suite, one shard, and the repetitions that fit."""
+
+from __future__ import annotations
+
+from collections.abc import Generator, Sequence
+from typing import Any
+
+import pytest
+
+from fenceline.core.clock import HOST_CLOCK, Clock
+from fenceline.core.repetition import OUT_OF_TIME
+from fenceline.scenario.gates import gates_of
+from fenceline.scenario.names import is_scenario, own_repeat_count, repetition_of
+from fenceline.scenario.options import DEFAULT_TAG_INI, FEATURES_INI, option
+
+_NOTES = "fenceline_selection"  # in the output of an xdist worker
+
+
+class Selection:
+    """A pytest plugin that leaves tests out, and says so at the end of the session."""
+
+    def __init__(self, config: pytest.Config, clock: Clock = HOST_CLOCK) -> None:
+        self._config, self._clock, self._start_s = config, clock, clock.now()
+        self._notes: list[str] = getattr(config, "workeroutput", {}).setdefault(_NOTES, [])
+
+    @pytest.hookimpl(wrapper=True)
+    def pytest_collection_modifyitems(self, items: list[pytest.Item]) -> Generator[None]:
+        """Select from the tests that ``-k``, ``-m`` and other plugins have left."""
+        result = yield
+        config = self._config
+        is_chosen = option(config, "all") or any(config.getoption(name, None) for name in ("keyword", "markexpr"))
+        if (tag := config.getini(DEFAULT_TAG_INI)) and not is_chosen:
+            kept = [item for item in items if not is_scenario(item) or item.get_closest_marker(tag) or _is_named(item)]
+            self._keep(items, kept, f"scenarios without @{tag} were left out; --fenceline-all runs them too")
+        if shard := option(config, "shard"):
+            self._keep(items, _shard(items, *shard), "scenarios were left to the other shards")
+        if option(config, "time-budget") is not None:
+            items.sort(key=_optional_round)
+        return result
+
+    def _keep(self, items: list[pytest.Item], kept: list[pytest.Item], reason: str) -> None:
+        if others := set(items) - set(kept):
+            self._config.hook.pytest_deselected(items=[item for item in items if item in others])
+        if scenarios := {_test_id(item) for item in others if is_scenario(item)}:
+            self._notes.append(f"fenceline: {len(scenarios)} {reason}")
+        items[:] = kept
+
+    @pytest.hookimpl(tryfirst=True)
+    def pytest_runtest_protocol(self, item: pytest.Item) -> None:
+        """Skip an optional repetition once the time budget is used up."""
+        budget_s = option(self._config, "time-budget")
+        if budget_s is not None and _optional_round(item) and self._clock.now() - self._start_s >= budget_s:
+            item.add_marker(pytest.mark.skip(reason=OUT_OF_TIME))
+
+    @pytest.hookimpl(optionalhook=True)
+    def pytest_testnodedown(self, node: Any) -> None:
+        """Take the notes of an xdist worker, because the controller collects nothing."""
+        self._notes = getattr(node, "workeroutput", {}).get(_NOTES, self._notes)
+
+    def pytest_terminal_summary(self, terminalreporter: pytest.TerminalReporter) -> None:
+        """Say how much did not run."""
+        for note in self._notes:
+            terminalreporter.write_line(note)
+        if count := sum(OUT_OF_TIME in str(report.longrepr) for report in terminalreporter.stats.get("skipped", ())):
+            terminalreporter.write_line(f"fenceline: {count} repetitions were skipped, because {OUT_OF_TIME}")
+
+
+def _is_named(item: pytest.Item) -> bool:
+    """Return whether an argument names ``item``, its file, or a folder with only a part of the features."""
+    config = item.config
+    suites = [path.resolve() for path in (*config.getini(FEATURES_INI), config.rootpath / "features")]
+    for argument in config.option.file_or_dir:
+        name, _, test = argument.partition("::")
+        path, own = (config.invocation_params.dir / name).resolve(), item.nodeid.partition("::")[2]
+        has_all_features = any(suite.is_relative_to(path) for suite in suites)
+        is_this_test = test in ("", own) or own.startswith((f"{test}[", f"{test}::"))
+        if not has_all_features and is_this_test and item.path.resolve().is_relative_to(path):
+            return True
+    return False
+
+
+def _test_id(item: pytest.Item) -> str:
+    """Return the id that all repetitions of a scenario share."""
+    from fenceline.model.run_folder import without_repetition
+
+    return without_repetition(item.nodeid) if repetition_of(item) else item.nodeid
+
+
+def _shard(items: Sequence[pytest.Item], number: int, count: int) -> list[pytest.Item]:
+    """Return the part ``number`` of ``count``. Neighbours stay together, because they share clusters and images."""
+    tests = sorted(set(map(_test_id, items)))  # another plugin may shuffle the items differently in each job
+    own = set(tests[(number - 1) * len(tests) // count : number * len(tests) // count])
+    return [item for item in items if _test_id(item) in own]
+
+
+def _optional_round(item: pytest.Item) -> int:
+    """Return the number of a repetition that only ``--fenceline-repeat`` asks for, or 0 for any other test."""
+    if (repetition := repetition_of(item)) is None:
+        return 0
+    required = max([own_repeat_count(item), *(gate.min_runs for gate in gates_of(item))])
+    return repetition if repetition > required else 0

@@ -1,0 +1,72 @@
+"""The default suite, shards, the time budget and known defects, in real pytest sessions on fake clusters."""
+
+from __future__ import annotations
+
+import json
+import re
+import subprocess
+import sys
+
+import pytest
+
+from tests.plugin_helpers import session
+
+pytestmark = pytest.mark.integration
+SETTINGS = "[pytest]\nfenceline_default_tag = acceptance\nmarkers = other\n"
+
+
+def feature(**tags: str) -> str:
+    given = 'Given the topology "web-iscsi" is up and "web" is answering'
+    return "Feature: F\n" + "".join(f"{tag}\nScenario: {title}\n{given}\n" for title, tag in tags.items())
+
+
+@pytest.mark.parametrize(
+    ("arguments", "expected"),
+    [
+        ("", "a"),
+        ("features/", "a"),
+        ("features --fenceline-all", "abcd"),
+        ("features/one.feature", "ab"),
+        ("features/part", "cd"),
+        ("features features/part/two.feature::test_c", "ac"),
+        ("features -k test_d", "d"),
+        ("features -m other", "b"),
+        ("--fenceline-all --repeat=2 --fenceline-shard=1/3", "aa"),
+        ("--fenceline-all --repeat=2 --fenceline-shard=2/3", "bb"),
+        ("--fenceline-all --repeat=2 --fenceline-shard=3/3", "ccdd"),
+        ("features/part --repeat=2 --time-budget=1h", "cdcd"),
+        ("--fenceline-shard=0/3", ""),
+    ],
+)
+def test_which_scenarios_are_collected(tmp_path, arguments, expected):
+    (tmp_path / "pytest.ini").write_text(SETTINGS)
+    (tmp_path / "features/part").mkdir(parents=True)
+    (tmp_path / "features/one.feature").write_text(feature(a="@acceptance", b="@other"))
+    (tmp_path / "features/part/two.feature").write_text(feature(c="", d=""))
+    command = [sys.executable, "-m", "pytest", "--collect-only", "-q", *arguments.split()]
+    done = subprocess.run(command, cwd=tmp_path, capture_output=True, text=True, timeout=600)
+    assert "".join(re.findall(r"::test_(\w)", done.stdout)) == expected
+    assert ("3 scenarios without @acceptance were left out" in done.stdout) is (expected == "a")
+
+
+def test_parallel_runs_say_what_was_left_out(tmp_path):
+    (tmp_path / "pytest.ini").write_text(SETTINGS)
+    done = session(tmp_path, feature(a="@acceptance", b="", c=""), options=("-n2",))
+    assert done.code == 0 and done.output.count("2 scenarios without @acceptance were left out") == 1
+
+
+def test_the_time_budget_skips_only_optional_repetitions(tmp_path):
+    text = feature(a="", b="@repeat(2)", c="@p60(10s) @away", d="@verdict-FAIL")
+    done = session(tmp_path, text, options=("--repeat=4", "--time-budget=0s", "--alluredir=allure"))
+    assert "".join(report["test"][5] for report in done.reports if report["when"] == "call") == "abbcccd"
+    assert done.code == 1 and "9 repetitions were skipped" in done.output
+    assert {json.loads(path.read_text())["status"] for path in tmp_path.glob("allure/*-result.json")} == {
+        "passed",
+        "failed",
+    }
+
+
+@pytest.mark.parametrize(("verdict", "outcome"), [("FAIL", "xfailed"), ("PASS", "xpassed"), ("BROKEN", "failed")])
+def test_a_known_defect_keeps_its_verdict_and_covers_only_a_violation(tmp_path, verdict, outcome):
+    done = session(tmp_path, feature(a=f"@known_defect @verdict-{verdict}"))
+    assert f" 1 {outcome}" in done.output and f"verdict {verdict}" in done.output
