@@ -23,6 +23,7 @@ from fenceline.cli import main, make_parser
 from fenceline.cli.commands.init import CI
 from fenceline.host.packages import host_packages
 from fenceline.model.load import load_topology
+from fenceline.model.node_logs import PRIVATE_FILES
 from tests.plugin_helpers import CHECKOUT, CONFTEST
 
 #: A fake cluster has no cables. Fail at that step, so that the scenario does not wait for fencing.
@@ -173,7 +174,7 @@ def test_the_commands_of_a_ci_file_are_valid(new_project, service):
     calls = commands((folder / CI[service][0]).read_text())
     fenceline_calls = [arguments[1:] for arguments in calls if arguments[0] == "fenceline"]
     assert {" ".join(arguments) for arguments in fenceline_calls} >= {
-        "image build",
+        "image build --project",
         "doctor",
         "trend --markdown",
         "trend --accept",
@@ -216,7 +217,7 @@ def test_the_nightly_pytest_command_runs_as_written(new_project, service):
 def test_ci_names_its_drivers_and_caches_the_kernel_of_the_campaign(new_project, service):
     folder = new_project("--ci", service)
     text = (folder / CI[service][0]).read_text()
-    assert load_plan(folder / "nightly.yaml").driver == "virtual"
+    assert load_plan(folder / "nightly.yaml", lambda: ["my-web"]).driver == "virtual"
     assert all("--fenceline-driver=uml" in arguments for arguments in commands(text) if arguments[0] == "pytest")
     assert text.index("fenceline kernel build") < text.index("fenceline chaos")
     assert ("-v fenceline-cache:/var/cache/fenceline" if service == "jenkins" else ".fenceline/kernels") in text
@@ -224,7 +225,7 @@ def test_ci_names_its_drivers_and_caches_the_kernel_of_the_campaign(new_project,
 
 def test_the_nightly_plan_generates_a_schedule(new_project):
     folder = new_project("--ci", "github")
-    plan = load_plan(folder / "nightly.yaml")
+    plan = load_plan(folder / "nightly.yaml", lambda: ["my-web"])
     (topology,) = plan.topologies
     profile, seed = plan.model_copy(update={"seed": 77}).episode_settings(topology, 0)
     schedule = ScheduleGenerator(load_topology(topology, [folder / "topologies"]), load_profile(profile)).generate(
@@ -240,14 +241,14 @@ def test_github(new_project):
     assert set(workflow[True]) == {"push", "pull_request", "schedule", "workflow_dispatch"}  # YAML reads "on" as True
     job = workflow["jobs"]["features"]
     steps = job["steps"]
-    assert job["container"]["options"] == "--privileged --hostname fenceline-ci"
+    assert job["container"]["options"] == "--privileged" and job["env"]["FENCELINE_HOST"]
     assert set(host_packages()) <= set(shlex.split(steps[1]["run"]))
     # In a container, github.workspace is the host's path. actions/cache saves nothing if the job fails.
     assert 'echo "FENCELINE_CACHE=$PWD/.fenceline" >> "$GITHUB_ENV"' in steps[1]["run"]
     step_names = [step.get("uses") or step["run"] for step in steps]
     restored, built, saved = (
         step_names.index("actions/cache/restore@v4"),
-        step_names.index("fenceline image build"),
+        step_names.index("fenceline image build --project"),
         step_names.index("actions/cache/save@v4"),
     )
     assert (
@@ -260,13 +261,19 @@ def test_github(new_project):
     assert cache == steps[saved]["with"]
     assert cache["path"] == ".fenceline/images" and "steps.image.outputs.key" in cache["key"]
     upload = steps[-1]
-    assert upload["if"] == "always()" and upload["with"]["path"].split() == ["junit.xml", "allure-results", "reports"]
+    assert upload["if"] == "always()" and upload["with"]["path"].split() == [
+        "junit.xml",
+        "allure-results",
+        "reports",
+        *(f"!reports/**/{pattern}" for pattern in PRIVATE_FILES),
+    ]
 
 
 def test_gitlab(new_project):
     jobs = yaml.safe_load((new_project("--ci", "gitlab") / ".gitlab-ci.yml").read_text())
     common = jobs[".fenceline"]
-    assert set(host_packages()) <= set(shlex.split(common["before_script"][2]))
+    assert set(host_packages()) <= set(shlex.split(common["before_script"][1]))
+    assert common["artifacts"]["exclude"] == [f"reports/**/{pattern}" for pattern in PRIVATE_FILES]
     assert common["artifacts"]["reports"] == {"junit": "junit.xml"} and common["artifacts"]["when"] == "always"
     assert [(cache["paths"], cache["when"]) for cache in common["cache"]] == [
         ([".fenceline/images"], "always"),

@@ -2,7 +2,11 @@
 
 from __future__ import annotations
 
+import argparse
+from typing import get_args
+
 from fenceline.cli.arguments.base import Commands, add_deb, add_json, lazy
+from fenceline.model.release import Release
 
 
 def add_doctor(commands: Commands) -> None:
@@ -30,6 +34,15 @@ def add_init(commands: Commands) -> None:
     )
 
 
+def _add_image_choice(parser: argparse.ArgumentParser) -> None:
+    parser.add_argument(
+        "topologies", metavar="TOPOLOGY", nargs="*", help="the images of these topologies (default: the standard image)"
+    )
+    parser.add_argument("--project", action="store_true", help="the images of the project's topologies and scenarios")
+    parser.add_argument("--release", choices=get_args(Release), help="the Debian release, unless a topology sets one")
+    add_deb(parser)
+
+
 def add_image(commands: Commands) -> None:
     image = Commands(commands.add("image", None, "build or find the guest image"), "image_command")
     build = image.add(
@@ -39,13 +52,7 @@ def add_image(commands: Commands) -> None:
         "Takes about five minutes. Packages come from FENCELINE_MIRROR, the Debian mirror in the host's /etc/apt,\n"
         "or Debian's default mirror. The cache is ~/.cache/fenceline, or FENCELINE_CACHE.",
     )
-    build.add_argument(
-        "topology",
-        metavar="TOPOLOGY",
-        nargs="?",
-        help="build the images of this topology (default: the standard image)",
-    )
-    add_deb(build)
+    _add_image_choice(build)
     # makes_network restarts an ordinary user's command as root of a user namespace; needs_internet keeps it online.
     build.set_defaults(makes_network=True, needs_internet=True)
     prune = image.add(
@@ -64,12 +71,13 @@ def add_image(commands: Commands) -> None:
         "print the systemd unit that your own image needs if its systemd is older than 256",
         "Save it in the image as /etc/systemd/system/fenceline-seed.service, and enable it.",
     )
-    image.add(
+    key = image.add(
         "key",
         lazy("host", "image_key"),
         "print the key of the guest image, whether it is built or not",
-        "It is a hash of the image's recipe. Use it as the cache key in CI.",
+        "It is a hash of the recipe and of all that the topologies add. With --project, it is the cache key for CI.",
     )
+    _add_image_choice(key)
 
 
 def add_kernel(commands: Commands) -> None:
@@ -110,13 +118,7 @@ def add_cache(commands: Commands) -> None:
         "The images must be built. The kernel is included if it is built. The file has a checksum of everything in it.",
     )
     export.add_argument("file", metavar="FILE", help="the zip file to write")
-    export.add_argument(
-        "topologies",
-        metavar="TOPOLOGY",
-        nargs="*",
-        help="export the images of these topologies (default: the standard image)",
-    )
-    add_deb(export)
+    _add_image_choice(export)
     cache.add(
         "import",
         lazy("host", "cache_import"),

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import argparse
+import hashlib
 from collections.abc import Sequence
 from datetime import datetime
 from pathlib import Path
@@ -16,6 +17,7 @@ from fenceline.lab import control
 
 if TYPE_CHECKING:
     from fenceline.model.guest import Guest
+    from fenceline.model.topology import Topology
 
 
 def doctor(args: argparse.Namespace) -> int:
@@ -31,22 +33,44 @@ def doctor(args: argparse.Namespace) -> int:
     return 0 if diagnosis.is_ready else 1
 
 
-def _guests(topology: str | None, debs: Sequence[str]) -> list[tuple[Guest, frozenset[str] | None]]:
-    """Return the guest and the package groups of each image that ``topology`` needs, or of the standard image."""
+def _guests(topologies: Sequence[Topology], debs: Sequence[str]) -> dict[str, tuple[Guest, frozenset[str]]]:
+    """Return {recipe key: (guest, package groups)} for the fewest images that serve all ``topologies``."""
+    from fenceline.machines.image.guest_image import recipe_key
+    from fenceline.machines.image.rootfs import package_groups
     from fenceline.model.guest import Guest
-    from fenceline.model.load import load_topology
 
-    loaded = None if topology is None else load_topology(topology, current_project().topologies)
-    guests, groups = (loaded.guests, loaded.package_groups) if loaded else ([Guest()], None)
-    return [(Guest(debs=absolute(debs)).merged_over(guest), groups) for guest in guests if not guest.image]
+    needs = [(guest, topology.package_groups) for topology in topologies for guest in topology.guests]
+    guests: dict[str, tuple[Guest, frozenset[str]]] = {}
+    # An image without additions comes first, because the others start from its layer.
+    for base, groups in sorted(needs, key=lambda need: bool(need[0].packages)) or [(Guest(), None)]:
+        if not base.image:
+            key = recipe_key(guest := Guest(debs=absolute(debs)).merged_over(base))
+            earlier = guests[key][1] if key in guests else frozenset()
+            guests[key] = guest, earlier | (package_groups() if groups is None else groups)
+    return guests
+
+
+def _chosen_topologies(args: argparse.Namespace) -> list[Topology]:
+    """Return the topologies that a command's arguments name. An empty list stands for the standard image."""
+    from fenceline.model.load import load_with_overrides
+
+    project = current_project()
+    chosen = [load_with_overrides(name, project.topologies, None, "", args.release) for name in args.topologies]
+    if args.project:
+        from fenceline.scenario.project_topologies import project_topologies
+
+        chosen += project_topologies(project, args.release)
+    if args.release and not chosen:
+        raise HostError("--release applies to topologies: name one, or add --project")
+    return chosen
 
 
 def image_build(args: argparse.Namespace) -> int:
-    """Build the guest images of a topology, or the standard image, unless they are cached."""
+    """Build the guest images of some topologies, or the standard image, unless they are cached."""
     from fenceline.machines.image.guest_image import ensure_image
     from fenceline.machines.image.store import disk_usage
 
-    images = [ensure_image(log_progress, guest, groups) for guest, groups in _guests(args.topology, args.deb)]
+    images = [ensure_image(log_progress, *need) for need in _guests(_chosen_topologies(args), args.deb).values()]
     for image in dict.fromkeys(images):
         print(
             f"path: {image.rootfs.parent}\nkey:  {image.key}\nsize: {disk_usage(image.rootfs.parent) / 2**20:.0f} MiB"
@@ -60,16 +84,16 @@ def image_prune(args: argparse.Namespace) -> int:
     from fenceline.machines.image.rootfs import ImageError
     from fenceline.machines.image.store import list_images, prune
     from fenceline.model.load import TopologyError, known_topologies, load_topology
+    from fenceline.scenario.project_topologies import project_topologies
 
-    wanted = {recipe_key()}
-    for path in known_topologies(current_project().topologies):
-        try:
-            topology = load_topology(str(path))
-            wanted |= {required_key(guest, topology.package_groups) for guest in topology.guests}
-        except (TopologyError, ImageError) as error:
-            # A topology that cannot be read might need any image.
-            raise HostError(f"nothing is removed: {error}") from error
-    images = list_images(wanted)
+    project = current_project()
+    try:
+        topologies = [load_topology(str(path)) for path in known_topologies()] + project_topologies(project)
+        wanted = {required_key(guest, topology.package_groups) for topology in topologies for guest in topology.guests}
+    except (TopologyError, ImageError) as error:
+        # A topology that cannot be read might need any image.
+        raise HostError(f"nothing is removed: {error}") from error
+    images = list_images({recipe_key(), *wanted})
     removed = [] if args.dry_run else [image.key for image in prune(images)]
     if args.json:
         print_json({"images": images, "removed": removed})
@@ -108,10 +132,10 @@ def image_unit(args: argparse.Namespace) -> int:
 
 
 def image_key(args: argparse.Namespace) -> int:
-    """Print the cache key of the standard guest image."""
-    from fenceline.machines.image.guest_image import recipe_key
-
-    print(recipe_key())
+    """Print a key that changes whenever ``image_build`` would build something else."""
+    topologies = _chosen_topologies(args)
+    needs = sorted((key, sorted(groups)) for key, (_, groups) in _guests(topologies, args.deb).items())
+    print(hashlib.sha256(repr(needs).encode()).hexdigest()[:16] if topologies else needs[0][0])
     return 0
 
 
@@ -160,13 +184,14 @@ def cache_export(args: argparse.Namespace) -> int:
     from fenceline.machines.kinds import kernel_compiler
 
     images = {}
-    for topology in args.topologies or [None]:
-        for guest, groups in _guests(topology, args.deb):
-            image = find_image(guest, groups)
-            if image is None:
-                command = ["fenceline image build", *filter(None, [topology]), *(f"--deb {deb}" for deb in args.deb)]
-                raise HostError(f"a guest image is not in the cache; build it: {' '.join(command)}")
-            images[image.key] = image
+    for guest, groups in _guests(_chosen_topologies(args), args.deb).values():
+        if (image := find_image(guest, groups)) is None:
+            words = [*args.topologies, *["--project"] * args.project, *(f"--deb {deb}" for deb in args.deb)]
+            words += [f"--release {args.release}"] if args.release else []
+            raise HostError(
+                f"a guest image is not in the cache; build it: {' '.join(['fenceline image build', *words])}"
+            )
+        images[image.key] = image
     if kernel_compiler().compiled_kernel() is None:
         log_progress("the virtual driver's kernel is left out; to include it, first run: fenceline kernel build")
     archive = Path(args.file)

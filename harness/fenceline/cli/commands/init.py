@@ -65,9 +65,9 @@ def init(args: argparse.Namespace) -> int:
         "next:\n"
         + (f"  cd {folder}\n" if folder != Path(".") else "")
         + (f"  {_WHEEL}   # commit this wheel: CI installs it\n" if args.ci != "none" else "")
-        + "  fenceline doctor          # check this host\n"
-        "  fenceline image build     # once, about five minutes\n"
-        "  pytest                    # run features/first.feature\n"
+        + "  fenceline doctor                  # check this host\n"
+        "  fenceline image build --project   # once, about three minutes\n"
+        "  pytest                            # run features/first.feature\n"
         f"documentation: {documentation('index.md')}"
     )
     return 0
@@ -75,7 +75,10 @@ def init(args: argparse.Namespace) -> int:
 
 def _fill_in(text: str) -> str:
     from fenceline.host.packages import host_packages
+    from fenceline.model.node_logs import PRIVATE_FILES
 
+    for line in (line for line in text.splitlines(keepends=True) if "@PRIVATE@" in line):
+        text = text.replace(line, "".join(line.replace("@PRIVATE@", pattern) for pattern in PRIVATE_FILES))
     return text.replace("@VERSION@", version(DISTRIBUTION)).replace("@PACKAGES@", " ".join(host_packages()))
 
 

@@ -43,8 +43,10 @@ def nightly(args: argparse.Namespace) -> int:
     from fenceline.chaos.workers.process import worker_command
     from fenceline.report.history import NAME
     from fenceline.report.retention import delete_expired
+    from fenceline.scenario.project_topologies import tested_topology_names
 
-    project, plan = current_project(), load_plan(args.plan)
+    project = current_project()
+    plan = load_plan(args.plan, lambda: tested_topology_names(project))
     baseline = project_baseline(project, args.baseline)
     if args.jobs:
         plan = plan.model_copy(update={"clusters": args.jobs})
@@ -69,6 +71,7 @@ def nightly(args: argparse.Namespace) -> int:
     given = {"baseline": args.baseline, "seed": args.seed, "alluredir": args.alluredir}
     options = "".join(f" --{name} {value}" for name, value in given.items() if value is not None)
     log_progress(f"{folder}: to resume: fenceline chaos nightly {args.plan}{options} --output {folder}")
+    log_progress(f"topologies: {', '.join(plan.topologies)}")
     campaign = Campaign(
         folder,
         plan,

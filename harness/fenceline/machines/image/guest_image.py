@@ -351,8 +351,8 @@ def _check_host(store: Path) -> None:
     require_sandbox()
     if rootless.has_no_network():
         raise ImageError(
-            "this needs a guest image that is not in the cache; build it first: fenceline image build (add the "
-            "topology's name if it sets `guest`)"
+            "this needs a guest image that is not in the cache; build it first: fenceline image build --project "
+            "(or with the topology's name, and with any --release or --deb of this run)"
         )
     free = shutil.disk_usage(store).free
     if free < SPACE_NEEDED:

@@ -3,14 +3,13 @@
 from __future__ import annotations
 
 import re
-import signal
-import subprocess
 import tempfile
 from pathlib import Path
 
 from fenceline.core.clock import HOST_CLOCK
 from fenceline.core.errors import HostError
-from fenceline.host.process import signal_group, wait_exit
+from fenceline.host.process import wait_exit
+from fenceline.host.sandbox import Sandbox
 
 BOOT_TIMEOUT_S = 30.0  # until the kernel tries to mount its root
 #: Required, as modules or built in: iSCSI initiator and target, DRBD, NFS, DLM and its file systems, the watchdog.
@@ -40,8 +39,9 @@ def verify_kernel(binary: Path, modules: Path, log: Path) -> bool:
     text = _boot_without_disk(binary, log, "seccomp=on")
     if _has_booted(text) and re.search(r"seccomp.*\bOK\b|using seccomp", text, re.IGNORECASE):
         return True
-    if not _has_booted(text) and not _has_booted(_boot_without_disk(binary, log)):
-        raise UmlKernelError(f"the UML kernel {binary} does not boot within {BOOT_TIMEOUT_S:g} s; see {log}")
+    if not _has_booted(text) and not _has_booted(text := _boot_without_disk(binary, log)):
+        last_line = text.strip().rpartition("\n")[2] or f"no output within {BOOT_TIMEOUT_S:g} s"
+        raise UmlKernelError(f"the UML kernel {binary} does not boot: {last_line}; see {log}")
     return False
 
 
@@ -54,35 +54,16 @@ def _boot_without_disk(binary: Path, log: Path, *arguments: str) -> str:
 
     The kernel reports how it runs processes, then fails to find its root, panics and exits.
     """
-    with tempfile.TemporaryDirectory(prefix="fenceline-uml-") as tmp:
-        console = Path(tmp, "console")
-        with console.open("wb") as out:
-            child = subprocess.Popen(
-                [
-                    binary,
-                    *arguments,
-                    "mem=64M",
-                    "con=null",
-                    "con0=null,fd:1",
-                    "panic=1",
-                    f"uml_dir={tmp}",
-                    "umid=probe",
-                ],
-                stdin=subprocess.DEVNULL,
-                stdout=out,
-                stderr=out,
-                start_new_session=True,
-            )
-        try:
+    command = [str(binary), *arguments, "mem=64M", "con=null", "con0=null,fd:1", "panic=1", "uml_dir=/tmp"]
+    with tempfile.NamedTemporaryFile(prefix="fenceline-uml-") as out:
+        console = Path(out.name)
+        # As for a machine, the sandbox provides the executable memory that a container's /dev/shm does not.
+        sandbox = Sandbox(cached=[binary.parent], environment={"TMPDIR": "/tmp"})
+        with sandbox.running(command, stdout=out, stderr=out) as child:
             deadline = HOST_CLOCK.now() + BOOT_TIMEOUT_S
-            while HOST_CLOCK.now() < deadline:
-                has_exited = wait_exit(child.pid, 0)
-                if _has_booted(console.read_text(errors="replace")) or has_exited:
+            while HOST_CLOCK.now() < deadline and not _has_booted(console.read_text(errors="replace")):
+                if wait_exit(child.pid, 0.05):
                     break
-                HOST_CLOCK.sleep(0.05)
-        finally:
-            signal_group(child, signal.SIGKILL)
-            child.wait()
         text = console.read_text(errors="replace")
     with log.open("a") as out:
         out.write(f"--- {binary} {' '.join(arguments)}\n{text}\n")

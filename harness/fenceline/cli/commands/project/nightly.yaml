@@ -1,7 +1,8 @@
 # The chaos campaign that CI runs each night, with a new seed each time. To run it yourself:
 #   fenceline chaos nightly nightly.yaml
 # It fails on any finding that baseline.yaml does not accept.
-topologies: [my-web]
+# It tests the topologies that your feature files name, unless you list them here:
+# topologies: [web, database]
 profiles: {everything: 1}
 driver: virtual   # findings can be replayed, and the load of the host does not matter
 time: 1h          # no episode starts after this

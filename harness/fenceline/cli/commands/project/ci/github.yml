@@ -15,12 +15,12 @@ jobs:
     runs-on: ubuntu-latest
     container:
       image: debian:12
-      # Namespaces and taps need --privileged; no traffic leaves a run's network namespace. Failover times are compared
-      # only within one host name.
-      options: --privileged --hostname fenceline-ci
+      # Namespaces and taps need --privileged; no traffic leaves a run's network namespace.
+      options: --privileged
     timeout-minutes: 180
     env:
       FENCELINE: vendor/pytest_fenceline-@VERSION@-py3-none-any.whl  # any pip requirement: a wheel, git+https://...
+      FENCELINE_HOST: fenceline-ci  # failover times are compared only within one host
       DEBIAN_FRONTEND: noninteractive
       NIGHTLY: ${{ github.event_name == 'schedule' || github.event_name == 'workflow_dispatch' }}
     steps:
@@ -28,14 +28,15 @@ jobs:
       - name: Install
         run: |
           apt-get update
-          apt-get install -y --no-install-recommends @PACKAGES@ git ca-certificates nodejs npm
+          apt-get install -y --no-install-recommends @PACKAGES@
+          echo root:1:65536 | tee /etc/subuid >/etc/subgid  # for the image build in an unprivileged container
           python3 -m venv .venv
           .venv/bin/pip install "$FENCELINE"
           echo "$PWD/.venv/bin" >> "$GITHUB_PATH"
           echo "FENCELINE_CACHE=$PWD/.fenceline" >> "$GITHUB_ENV"  # github.workspace is a path outside the container
       - name: Compute the guest image's key
         id: image
-        run: echo "key=$(fenceline image key)" >> "$GITHUB_OUTPUT"
+        run: key=$(fenceline image key --project) && echo "key=$key" >> "$GITHUB_OUTPUT"
       - name: Restore the guest image
         id: cache
         uses: actions/cache/restore@v4
@@ -43,7 +44,7 @@ jobs:
           path: .fenceline/images
           key: fenceline-${{ steps.image.outputs.key }}
       - name: Build the guest image if it is missing
-        run: fenceline image build
+        run: fenceline image build --project
       - name: Cache the guest image before running the features
         if: steps.cache.outputs.cache-hit != 'true'
         uses: actions/cache/save@v4
@@ -84,7 +85,7 @@ jobs:
         run: pytest --fenceline-driver=uml --junitxml=junit.xml --alluredir=allure-results
       - name: Repeat the features to measure the spread of failover times
         if: env.NIGHTLY == 'true'
-        run: pytest --fenceline-driver=uml --fenceline-repeat=12 --fenceline-seed="$GITHUB_RUN_NUMBER" --junitxml=junit.xml --alluredir=allure-results
+        run: pytest --fenceline-driver=uml --fenceline-repeat=12 --fenceline-time-budget=75min --fenceline-seed="$GITHUB_RUN_NUMBER" --junitxml=junit.xml --alluredir=allure-results
       - name: Chaos
         if: env.NIGHTLY == 'true' && !cancelled()
         run: fenceline chaos nightly nightly.yaml --baseline baseline.yaml --alluredir allure-results --seed "$GITHUB_RUN_NUMBER"
@@ -108,6 +109,7 @@ jobs:
             reports/history.sqlite
             reports/allure.history.jsonl
           key: fenceline-history-${{ github.run_id }}-${{ github.run_attempt }}
+      # Raw configuration, consoles and packets may have secrets, and are left out.
       - uses: actions/upload-artifact@v4
         if: always()
         with:
@@ -116,3 +118,4 @@ jobs:
             junit.xml
             allure-results
             reports
+            !reports/**/@PRIVATE@

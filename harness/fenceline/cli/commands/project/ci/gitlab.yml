@@ -2,6 +2,7 @@
 variables:
   FENCELINE: vendor/pytest_fenceline-@VERSION@-py3-none-any.whl  # any pip requirement: a wheel, git+https://...
   FENCELINE_CACHE: $CI_PROJECT_DIR/.fenceline
+  FENCELINE_HOST: fenceline-ci  # failover times are compared only within one host
   DEBIAN_FRONTEND: noninteractive
   ACCEPT_REGRESSIONS:
     description: Accept the slower failover times as the new baseline
@@ -19,23 +20,24 @@ workflow:
   tags: [privileged]  # namespaces and taps need privileged = true in the runner's config.toml
   timeout: 3h
   cache:
-    - key: fenceline-@VERSION@  # the guest image's recipe changes only with the version
+    - key: fenceline-@VERSION@  # a job adds the images that the project needs now, and prunes the others
       paths: [.fenceline/images]
       when: always  # even if a scenario fails
-    - key: fenceline-kernel-@VERSION@-$CI_JOB_NAME  # the virtual driver's, which only the chaos job builds
+    - key: fenceline-kernel-@VERSION@-$CI_JOB_NAME_SLUG  # the virtual driver's, which only the chaos job builds
       paths: [.fenceline/kernels]
       when: always
-    - key: fenceline-history-$CI_JOB_NAME-$CI_COMMIT_REF_SLUG  # jobs that run in parallel would overwrite a shared one
+    - key: fenceline-history-$CI_JOB_NAME_SLUG-$CI_COMMIT_REF_SLUG  # jobs that run in parallel would overwrite a shared one
       paths: [reports/history.sqlite, reports/allure.history.jsonl]
       when: always
   before_script:
-    - hostname fenceline-ci  # failover times are compared only within one host name
     - apt-get update
-    - apt-get install -y --no-install-recommends @PACKAGES@ git ca-certificates nodejs npm
+    - apt-get install -y --no-install-recommends @PACKAGES@
+    - echo root:1:65536 | tee /etc/subuid >/etc/subgid  # for the image build in an unprivileged container
     - python3 -m venv .venv
     - . .venv/bin/activate
     - pip install "$FENCELINE"
-    - fenceline image build
+    - fenceline image build --project
+    - fenceline image prune
     - fenceline doctor
   after_script:
     - .venv/bin/fenceline trend --markdown > reports/summary.md
@@ -46,6 +48,8 @@ workflow:
     reports:
       junit: junit.xml
     paths: [junit.xml, allure-results, reports]
+    exclude:  # raw configuration, consoles and packets may have secrets
+      - reports/**/@PRIVATE@
 
 features:
   extends: .fenceline
@@ -65,7 +69,7 @@ nightly:
     - if: $CI_PIPELINE_SOURCE == "schedule"
     - if: $CI_PIPELINE_SOURCE == "web"
   script:
-    - pytest --fenceline-driver=uml --fenceline-repeat=12 --fenceline-seed="$CI_PIPELINE_IID" --junitxml=junit.xml --alluredir=allure-results
+    - pytest --fenceline-driver=uml --fenceline-repeat=12 --fenceline-time-budget=2h --fenceline-seed="$CI_PIPELINE_IID" --junitxml=junit.xml --alluredir=allure-results
     - *accept-regressions
     - fenceline trend --fail-on-regression
 
