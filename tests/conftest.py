@@ -46,6 +46,29 @@ def pytest_runtest_protocol(item):
         return (yield)
 
 
+def _is_quick_tier(config) -> bool:
+    return not any(config.getoption(name, None) for name in ("integration", "markexpr", "keyword"))
+
+
+def pytest_addoption(parser):
+    parser.addoption("--integration", action="store_true", help="also run the slow tests, which are marked integration")
+
+
+def pytest_collection_modifyitems(config, items):
+    """Leave out the integration tier, unless an option selects tests or an argument names their file."""
+    if not _is_quick_tier(config):
+        return
+    named = {Path(argument.partition("::")[0]).absolute() for argument in config.args}
+    slow = {item for item in items if item.get_closest_marker("integration") and item.path not in named}
+    config.hook.pytest_deselected(items=list(slow))
+    items[:] = [item for item in items if item not in slow]
+
+
+def pytest_terminal_summary(terminalreporter, config):
+    if _is_quick_tier(config):
+        terminalreporter.write_line("The integration tier ran only in files that you named: --integration adds it.")
+
+
 @pytest.fixture(autouse=True)
 def _no_image_is_built(monkeypatch):
     """Fail a test that builds a guest image. That takes minutes, and fake clusters need none."""

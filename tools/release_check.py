@@ -36,6 +36,8 @@ PAGES, OUTPUT = ROOT / "docs/reference", ROOT / "reports/release"
 SEED = 1_000_068
 EPISODES = 500
 PARTS = {
+    "tests": "The static checks, the corpus, both tiers of tests, and `.ci/other-checks`",
+    "acceptance": "Plain `pytest features/` on the default driver",
     "features": "All of `features/` in virtual time",
     "drivers": "iSCSI, DRBD and NFS under packet drop, power-off and CPU overload, on `libvirt` and `uml`",
     "episodes": f"{EPISODES} episodes of the nightly plan",
@@ -64,6 +66,7 @@ _HOST_CHECKS = {
     "attach through a jump host": ".venv/bin/python -m benchmarks.attach.access --release bookworm",
     "provisioning by script, sweep and --keep-on-failure": ".venv/bin/pytest release/test_workflows.py",
     "a third-party disk image": "env FENCELINE_OWN_IMAGE=make .venv/bin/pytest tests/machines/image/test_own_image.py",
+    "the container and the generated CI jobs": "script/check-container",
     "KVM on Debian 13": "script/check-kvm-host",
 }
 
@@ -108,12 +111,17 @@ class Result:
 def all_checks() -> Iterator[Check]:
     """Yield everything that a release needs."""
     options = f"-q --fenceline-seed={SEED} --runs-dir={{folder}}/runs --junitxml={{folder}}/junit.xml"
+    others = [line for line in (ROOT / ".ci/other-checks").read_text().splitlines() if not line.startswith("#")]
+    for command in ("script/check", "script/corpus", "script/corpus attack", "script/test -q --integration", *others):
+        yield Check("tests", command, command)
+    for release in ("bookworm", "trixie"):
+        yield Check("acceptance", f"acceptance on {release}", f"script/features --release={release} {options}")
     for path in sorted(ROOT.glob("features/**/*.feature")):
         name = str(path.relative_to(ROOT))
         yield Check("features", name, f".venv/bin/pytest {name} --driver=virtual {options}")
     for driver in ("uml", "libvirt"):
         for fault in ("packet_drop", "power_off", "cpu_overload"):
-            test = f"release/test_storage_faults.py::test_{fault}"
+            test = f"features/storage/basic_faults.feature -k {fault}"
             yield Check("drivers", f"{fault} on {driver}", f"script/features {test} --driver={driver} {options}")
     yield Check("drivers", "fence_virsh on libvirt", f"script/features -m libvirt --driver=libvirt {options}")
     nightly = yaml.safe_load((ROOT / "nightly/plan.yaml").read_text())
@@ -270,6 +278,9 @@ def main() -> int:
     parser.add_argument("text", nargs="*", help=f"only these parts ({', '.join(PARTS)}), or names such as '*drbd*'")
     parser.add_argument("--since", metavar="COMMIT", help="also run the checks whose results are older than COMMIT")
     parser.add_argument("--status", action="store_true", help="run nothing, and only write the tables")
+    parser.add_argument(
+        "--strict", action="store_true", help="repeat what has failed, and exit with 0 only if all chosen checks pass"
+    )
     parser.add_argument("-j", "--jobs", type=int, default=2, help="simulations at a time (default: 2)")
     options = parser.parse_args()
     try:
@@ -279,12 +290,9 @@ def main() -> int:
     for text in options.text:
         if not any(check.matches(text) for check in checks):
             parser.error(f"no check is called {text!r}; for a part of a name, write '*{text}*'")
-    selected = [
-        check
-        for check in checks
-        if (check.part, check.name) not in done and not options.status
-        if not options.text or any(map(check.matches, options.text))
-    ]
+    chosen = [check for check in checks if not options.text or any(map(check.matches, options.text))]
+    done = {key: result for key, result in done.items() if not (options.strict and result.failures)}
+    selected = [check for check in chosen if (check.part, check.name) not in done and not options.status]
     if selected and (changes := _git("status", "--porcelain", "--", *_CODE)):
         parser.error(f"a result must belong to a commit; commit these first:\n{changes}")
     print(f"{len(selected)} commands to run; their output is in {OUTPUT}", flush=True)
@@ -296,7 +304,9 @@ def main() -> int:
         print("interrupted; the same command continues")
         write_pages(checks)
         return 130
-    return int(not write_pages(checks))
+    is_complete, latest = write_pages(checks), _latest(_results_since(options.since))
+    results = (latest.get((check.part, check.name)) for check in chosen)
+    return int(not (all(result and not result.failures for result in results) if options.strict else is_complete))
 
 
 if __name__ == "__main__":

@@ -74,3 +74,13 @@ def test_a_name_that_selects_nothing_is_an_error(monkeypatch):
     monkeypatch.setattr(sys, "argv", ["release-check", "drbd"])
     with pytest.raises(SystemExit, match="2"):
         release_check.main()
+
+
+def test_a_strict_run_fails_despite_an_explanation_and_repeats_the_failure(monkeypatch, tmp_path):
+    (tmp_path / "explanations.yaml").write_text("a: an earlier failure")
+    monkeypatch.setattr(release_check, "EXPLANATIONS", tmp_path / "explanations.yaml")
+    monkeypatch.setattr(release_check, "_git", lambda *arguments: "" if "status" in arguments else "abc")
+    monkeypatch.setattr(sys, "argv", ["release-check", "--strict"])
+    for command, status in (("false", 1), ("true", 0)):
+        monkeypatch.setattr(release_check, "all_checks", lambda command=command: [Check("tests", "a", command)])
+        assert release_check.main() == status
