@@ -359,6 +359,7 @@ def test_scheduler_inputs_are_private_and_masked_like_the_messages_of_events(nod
 )
 def test_the_exit_status_decides_whether_an_operation_succeeded(node_logs, events, web, action, result, has_succeeded):
     line = controld(f"Result of {action} operation for db on rs-02: {result}")
+    events.mask = KnownSecrets([action]).mask  # a secret may be an ordinary word
     node_logs.add_lines("rs-02", report(line), ARRIVED_NS)
     assert [event.has_succeeded for event in events.events()] == [has_succeeded]
     assert bool(re.search(web.stack.failure_log[1], line)) is (action == "monitor" and not has_succeeded)

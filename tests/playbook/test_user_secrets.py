@@ -20,7 +20,8 @@ def test_files_and_inline_values_are_decrypted_beside_a_vault_with_another_passw
         arguments = ["ansible-vault", *command, f"--vault-password-file={key}"]
         return subprocess.run(arguments, cwd=tmp_path, input=text, text=True, capture_output=True, check=True).stdout
 
-    (tmp_path / "vault.yml").write_text(encrypted("colour: [MARKER&one]\nport: 80\n", "key", "encrypt"))
+    (tmp_path / ".hidden").mkdir()
+    (tmp_path / ".hidden/vault.yml").write_text(encrypted("colour: [MARKER&one]\nport: 80\n", "key", "encrypt"))
     (tmp_path / "production.yml").write_text(encrypted("a: UNUSED-value", "other-key", "encrypt"))
     (tmp_path / "site.yml").write_text(
         encrypted("MARKER: {two", "key", "encrypt_string", "--stdin-name=x") + "\nabc: 1"
@@ -30,3 +31,17 @@ def test_files_and_inline_values_are_decrypted_beside_a_vault_with_another_passw
     secrets = KnownSecrets(vault_values(provision, (), tmp_path))
     assert secrets.mask("colour 80 MARKER&one MARKER&amp;one MARKER%26one MARKER: {two") == "colour 80" + " ..." * 4
     assert set(tmp_path.iterdir()) == before
+
+
+@pytest.mark.parametrize(
+    ("secret", "shown"),
+    [
+        ("MRKumläut77", r"MRKuml\xc3\xa4ut77"),
+        ("MRKumläut77", r"MRKuml\u00e4ut77"),
+        ("MRK\\back", r"MRK\x5cback"),
+        ("MRK'7\"x9", "MRK\\'7\"x9"),
+        ("MRKlong-0123456789-end", "MRKl...23456789-end"),
+    ],
+)
+def test_an_escaped_or_abbreviated_secret_is_masked(secret, shown):
+    assert KnownSecrets([secret]).mask(f"got {shown} here") == "got ... here"

@@ -125,12 +125,13 @@ def expire(project: Project) -> None:
     delete_expired(project, print)
 
 
-@pytest.mark.parametrize("difference", ["", "check", "kind", "suspect", "log"])
+@pytest.mark.parametrize("difference", ["", "check", "kind", "step", "suspect", "log"])
 def test_a_campaign_stays_until_a_later_one_has_the_evidence_of_its_finding(project, difference):
-    same = {"check": "single mount", "kind": "twice", "suspect": "hang", "log": "events.jsonl"}
+    same = {"check": "single mount", "kind": "twice", "step": "Then", "suspect": "hang", "log": "events.jsonl"}
     for day, values in enumerate((same, same | {difference: "other"}), 1):
         run = old_folder(project.campaigns, day, inner="episodes/00000/run") / "episodes/00000/run"
         result = {"check": values["check"], "verdict": "FAIL", "problems": [{"kind": values["kind"], "start_ns": day}]}
+        result["evidence"] = [{"kind": "step", "data": {"text": values["step"]}}]
         (run / "verdict.json").write_text(json.dumps({"verdict": "FAIL", "results": [result]}))
         (run / "../outcome.json").write_text(
             json.dumps({"violations": [{"suspects": [values["suspect"]], "incident": day}]})

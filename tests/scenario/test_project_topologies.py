@@ -41,8 +41,12 @@ def test_the_image_key_changes_with_the_guests(capsys, path, old, new, is_change
 def test_the_sample_is_tested_only_until_the_features_name_another_topology():
     FEATURE.write_text(FEATURE.read_text().replace("my-web", "shop"))
     assert project_topologies.tested_topology_names(current_project()) == ["shop"]
+    TOPOLOGY.with_stem("db").touch()
+    Path("test_db.py").write_text('@pytest.mark.fenceline("db")')
+    assert project_topologies.tested_topology_names(current_project()) == ["db", "shop"]
+    Path("test_db.py").unlink()
     FEATURE.unlink()
-    assert project_topologies.tested_topology_names(current_project()) == ["my-web"]
+    assert project_topologies.tested_topology_names(current_project()) == ["db", "my-web"]
 
 
 def test_a_malformed_feature_is_named(capsys):

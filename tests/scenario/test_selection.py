@@ -70,3 +70,15 @@ def test_the_time_budget_skips_only_optional_repetitions(tmp_path):
 def test_a_known_defect_keeps_its_verdict_and_covers_only_a_violation(tmp_path, verdict, outcome):
     done = session(tmp_path, feature(a=f"@known_defect @verdict-{verdict}"))
     assert f" 1 {outcome}" in done.output and f"verdict {verdict}" in done.output
+
+
+def test_a_default_tag_that_no_scenario_has_is_an_error(tmp_path):
+    (tmp_path / "pytest.ini").write_text(SETTINGS)
+    (tmp_path / "test_unit.py").write_text("def test_unit(): pass")
+    done = session(tmp_path, feature(a=""))
+    assert done.code == pytest.ExitCode.USAGE_ERROR and "no scenario has the tag 'acceptance'" in done.output
+
+
+def test_a_known_defect_does_not_switch_off_a_gate(tmp_path):
+    done = session(tmp_path, feature(a="@known_defect @verdict-FAIL @away @p50(1s)"))
+    assert done.code == 1 and "FAIL: percentile gate" in done.output

@@ -15,14 +15,20 @@ from fenceline.model.node_logs import CLUSTER_FOLDER, LIVE, PRIVATE_FILES, SETTI
 
 _DUMP_TIMEOUT_S, _MAX_DUMP_ATTEMPTS = 3, 3
 _MAX_LOG_BYTES = 2_000_000
-#: Prints the lines of the configuration files, without comments. An explanation quotes them, because a scenario or a
-#: user's set-up may have changed what the topology says.
-PRINT_FILES = (
-    "find /etc -maxdepth 5 -type f -size -128k -regextype egrep "
-    r"-regex '.*\.(conf|cnf|cf|cfg|ya?ml|res|service)|/etc/(default/.*|.*/default|fstab|exports|.*resources)' "
-    r"-exec grep -HIvE '^\s*([#;]|$)' {} +"
-)
 _WITHOUT_SECRETS = "grep -aviE 'pass|secret|auth' | head -c 500000"
+
+
+def print_files(*more_suffixes: str) -> str:
+    """Return a command that prints the lines of a node's configuration files as PATH:TEXT, without comments.
+
+    An explanation quotes them, because a scenario or a user's set-up may have changed what the topology says.
+    """
+    suffixes = "|".join(("conf|cnf|cf|cfg|ya?ml|res|service", *more_suffixes))
+    return (
+        "find /etc -maxdepth 5 -type f -size -128k -regextype egrep "
+        rf"-regex '.*\.({suffixes})|/etc/(default/.*|.*/default|fstab|exports|.*resources)' "
+        r"-exec grep -HIvE '^\s*([#;]|$)' {} +"
+    )
 
 
 class GuestLogs:
@@ -92,7 +98,7 @@ class GuestLogs:
         live, logs = shlex.quote(log_format.live_settings), log_format.files + log_format.debug_files
         commands = {Path(path).name: f"tail -c {_MAX_LOG_BYTES} {path}" for path in logs} | {
             "journal.txt": "journalctl -b --no-pager -o short-monotonic | tail -n 3000",
-            SETTINGS_FILE: f"({PRINT_FILES}; timeout 5 sh -c {live} | sed s/^/{LIVE}:/) | {_WITHOUT_SECRETS}",
+            SETTINGS_FILE: f"({print_files()}; timeout 5 sh -c {live} | sed s/^/{LIVE}:/) | {_WITHOUT_SECRETS}",
         }
         try:
             for name, command in commands.items():

@@ -14,7 +14,6 @@ from collections.abc import Callable, Collection, Iterable, Iterator
 from contextlib import contextmanager
 from datetime import datetime
 from pathlib import PurePosixPath
-from urllib.parse import quote as url_quote
 
 from fenceline.core.errors import FencelineError
 from fenceline.core.terminal import printable
@@ -206,6 +205,8 @@ _SECRET_LINE = re.compile(
 _SUBSTITUTE = re.compile(r"msk[0-9a-f]{5}(?:x[0-9a-f]{5})?")
 #: VRRP compares only this many characters of a password (RFC 2338, 5.3.6.2).
 _VRRP_LENGTH = 8
+#: A shorter piece of an abbreviated secret cannot be told from ordinary text.
+_MIN_REMAINS = 4
 
 
 def is_secret(name: str, value: str | None = None) -> bool:
@@ -365,20 +366,36 @@ class KnownSecrets:
     """The real secrets of a running cluster, which are masked wherever they appear."""
 
     def __init__(self, values: Iterable[str] = ()) -> None:
-        self._spellings: set[str] = set()
+        self._values: list[str] = []
         self.add(values)
 
     def add(self, values: Iterable[str]) -> None:
-        """Mask ``values`` from now on, also as XML, JSON and URLs spell them."""
-        for value in filter(None, values):
-            xml = html.escape(value)
-            self._spellings |= {value, xml, xml.replace("&#x27;", "'"), xml.replace("&#x27;", "&apos;")}
-            self._spellings |= {json.dumps(value)[1:-1], url_quote(value), url_quote(value, safe="")}
-        self._pattern = _any_of(self._spellings, "", "")
+        """Mask ``values`` from now on, however their special characters are escaped."""
+        self._values = sorted({*self._values, *filter(None, values)}, key=lambda value: (-len(value), value))
+        patterns = (re.sub(r"[^A-Za-z0-9]", _in_any_spelling, value) for value in self._values)
+        self._pattern = re.compile("|".join(patterns) or "(?!)")
 
     def mask(self, text: str) -> str:
         """Return ``text`` without these secrets, and without those that ``mask`` recognises."""
-        return mask(self._pattern.sub("...", text))
+        spans = [match.span() for match in self._pattern.finditer(text)]
+        for gap in re.finditer(r"\.\.\.", text):  # pytest abbreviates a long value, perhaps in the middle of a secret
+            spans += self._remains_around(text, *gap.span())
+        return mask(_replace(text, dict.fromkeys(spans, "...")))
+
+    def _remains_around(self, text: str, start: int, end: int) -> Iterator[Span]:
+        for value in {spelling for secret in self._values for spelling in (secret, repr(secret + '"')[1:-2])}:
+            for length in range(_MIN_REMAINS, len(value)):
+                if text.endswith(value[:length], 0, start):
+                    yield start - length, end
+                if text.startswith(value[-length:], end):
+                    yield start, end + length
+
+
+def _in_any_spelling(match: re.Match[str]) -> str:
+    """Return a pattern for one character as it is, or as Python, JSON, /dev/kmsg, a URL or XML escapes it."""
+    in_bytes = "".join(rf"(?:\\{{1,2}}x|%){byte:02x}" for byte in match[0].encode(errors="replace"))
+    spellings = dict.fromkeys((json.dumps(match[0])[1:-1], "\\" + match[0], match[0]))
+    return rf"(?:(?i:{in_bytes})|&#?\w{{2,6}};|{'|'.join(map(re.escape, spellings))})"
 
 
 def with_throwaway_keys(texts: dict[str, str]) -> dict[str, str]:

@@ -107,7 +107,7 @@ class NodeLogs:
             t_ns = arrived_ns - round(min(max(age_s, min_age_s), max_age_s) * SECOND)
             # The error of the conversion differs between reports, and must not reorder the lines of a file.
             t_ns = self._last_ns[node, file] = max(t_ns, self._last_ns.get((node, file), t_ns))
-            category = "decision" if any(self._format.decisions_in(message)) else line.level
+            category = "decision" if any(self._format.decisions_in(line.message)) else line.level
             with self._lock:
                 if self._is_closed:
                     return
@@ -118,7 +118,7 @@ class NodeLogs:
                 raw = self.lines.add(logged(line=line.message))
                 self._saved.add(raw if message == line.message else logged(line=message))
             if category == "decision":
-                self._record_decisions(node, line.source, message, t_ns)
+                self._record_decisions(node, line.source, line.message, t_ns)
 
     def drop_notes(self) -> list[LoggedLine]:
         """Return a line for each stream that has exceeded its limit, at the time of its latest dropped line."""
@@ -136,6 +136,7 @@ class NodeLogs:
 
     def _record_decisions(self, node: str, source: str, message: str, t_ns: int) -> None:
         for kind, groups in self._format.decisions_in(message):
+            groups |= {name: self._events.mask(groups[name]) for name in ("result", "why", "detail") if name in groups}
             data: dict[str, Any] = groups
             subject, _, stage = kind.rpartition(".")
             begun = self._begun[node, subject]

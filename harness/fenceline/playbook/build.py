@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import contextlib
 import dataclasses
+import json
 import os
 import re
 import secrets
@@ -135,6 +136,8 @@ def _build_draft(blank: Topology, provision: Provision, draft: Path, progress: P
     for name, text in found.files.items():
         create_file(draft, name, text, 0o600)
     not_tested += [*found.not_tested, *_started_text(started)]
+    # A vault may also hold names, such as that of a service. Every run shows those in its topology.
+    user_secrets -= {*blank.nodes, *re.findall(r"[\w./-]+", json.dumps(found.description))}
     result = ProvisionResult(
         build=secrets.token_hex(4),
         description=found.description | {"not_tested": not_tested},

@@ -14,9 +14,10 @@ from pathlib import Path
 
 import yaml
 
-from fenceline.cluster.logs import PRINT_FILES
+from fenceline.cluster.logs import print_files
 from fenceline.core.masking import Secrets
 from fenceline.core.paths import create_file
+from fenceline.core.places import cache_dir
 from fenceline.model.provision import Provision
 from fenceline.model.provision_cache import input_files
 from fenceline.provision.cluster import ProvisionedCluster
@@ -26,11 +27,14 @@ _CIPHERTEXT = re.compile(rb"\$ANSIBLE_VAULT;[\d.]+;\S+(?:\s+[0-9a-f]+(?=\s|\Z))+
 #: A shorter value, such as a port or "yes", would match much ordinary text.
 _MIN_LENGTH = 6
 _MAX_FILE_BYTES, _TIMEOUT_S = 16 * 2**20, 600
+_PRINT_SETTINGS = f"{print_files('ini', 'env', 'json', 'toml', 'xml', 'properties')} | head -c {_MAX_FILE_BYTES}"
 
 
 def vault_values(provision: Provision, search_paths: Iterable[str], scratch: Path) -> set[str]:
     """Return each line of each value that the playbook can decrypt. ``scratch`` is a folder for the plain text."""
     tops = {(provision.working_folder / path).resolve() for path in search_paths}
+    hidden = set(provision.working_folder.glob(".*")) - {cache_dir()}  # the input files leave such folders out
+    tops |= {path for path in hidden if path.name != ".git" and not (path / "pyvenv.cfg").exists()}
     files = {*input_files(provision).values(), *(file for top in tops for file in (top, *top.rglob("*")))}
     ciphertexts = {
         b"\n".join(match.split())
@@ -78,7 +82,7 @@ def configured_secrets(cluster: ProvisionedCluster, cluster_files: Mapping[str, 
     assert cluster.topology.provision is not None
     files = defaultdict(str, cluster_files, variables=yaml.safe_dump(cluster.topology.provision.variables))
     for node in cluster.topology.provisioned_nodes:
-        output = cluster.session(node).run(f"{PRINT_FILES} | head -c {_MAX_FILE_BYTES}", _TIMEOUT_S, check=False).out
+        output = cluster.session(node).run(_PRINT_SETTINGS, _TIMEOUT_S, check=False).out
         for path, _, text in (line.partition(":") for line in output.splitlines()):
             files[node + path] += f"{text}\n"
     return Secrets(files.items()).distinctive

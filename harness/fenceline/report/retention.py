@@ -75,12 +75,13 @@ def _failures(folder: Path, runs: list[Path]) -> Iterator[tuple[str, ...]]:
 
 
 def _findings(run: Path, judgement: dict[str, Any]) -> Iterator[object]:
-    """Yield the verdict, each check that did not pass with its kinds of problem, and an episode's violations."""
+    """Yield the verdict, each problem and each step that did not pass, and an episode's violations."""
     yield judgement["verdict"]
     for result in judgement.get("results", ()):
         if result["verdict"] not in (Verdict.PASS, Verdict.NOT_APPLICABLE):
             for problem in result.get("problems") or [{}]:
                 yield result["check"], result["verdict"], problem.get("kind"), problem.get("service")
+            yield from (event["data"]["text"] for event in result.get("evidence", ()) if event["kind"] == "step")
     with contextlib.suppress(FileNotFoundError):  # a violation also names the suspected faults
         for violation in parse_json(read_run_file(run.parent, "outcome.json")).get("violations", ()):
             yield violation | {"incident": 0}

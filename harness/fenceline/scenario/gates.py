@@ -112,7 +112,8 @@ class GateChecker:
 
         if folder := getattr(report, RUN_FOLDER, None):
             self._last_runs[without_repetition(report.nodeid)] = Path(folder)
-        if report.skipped or not (report.when == "call" or (report.when == "setup" and report.failed)):
+        has_not_run = report.skipped and not hasattr(report, "wasxfail")
+        if has_not_run or not (report.when == "call" or (report.when == "setup" and report.failed)):
             return
         time = run_failover_time([time for _, time in reported_failover_times(report)], report.passed)
         for gate in gates:

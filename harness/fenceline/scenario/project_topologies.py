@@ -15,12 +15,15 @@ from fenceline.scenario.step_requirements import given_topology
 
 
 def tested_topology_names(project: Project) -> list[str]:
-    """Return the topologies that the feature files of ``project`` name, or without any, those in its own folders.
+    """Return the topologies that the tests of ``project`` name, or without any, those in its own folders.
 
     Raises:
         ProjectError, TopologyError: If a feature file is malformed.
     """
-    return sorted({name for name, _ in _in_features(project)}) or _own_names(project)
+    files = (path for pattern in ("test_*.py", "[!.]*/**/test_*.py") for path in project.root.glob(pattern))
+    code = "".join(path.read_text(errors="replace") for path in files if "site-packages" not in path.parts)
+    in_python = {name for name in _own_names(project) if f'"{name}"' in code or f"'{name}'" in code}
+    return sorted({name for name, _ in _in_features(project)} | in_python) or _own_names(project)
 
 
 def project_topologies(project: Project, release: str | None = None) -> list[Topology]:

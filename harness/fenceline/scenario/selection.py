@@ -31,6 +31,11 @@ class Selection:
         is_chosen = option(config, "all") or any(config.getoption(name, None) for name in ("keyword", "markexpr"))
         if (tag := config.getini(DEFAULT_TAG_INI)) and not is_chosen:
             kept = [item for item in items if not is_scenario(item) or item.get_closest_marker(tag) or _is_named(item)]
+            if len(kept) < len(items) and not any(map(is_scenario, kept)):
+                raise pytest.UsageError(
+                    f"fenceline: {config.inipath}: {DEFAULT_TAG_INI}: no scenario has the tag {tag!r}: "
+                    "write a tag of your features, without its @"
+                )
             self._keep(items, kept, f"scenarios without @{tag} were left out; --fenceline-all runs them too")
         if shard := option(config, "shard"):
             self._keep(items, _shard(items, *shard), "scenarios were left to the other shards")
@@ -68,6 +73,8 @@ class Selection:
 def _is_named(item: pytest.Item) -> bool:
     """Return whether an argument names ``item``, its file, or a folder with only a part of the features."""
     config = item.config
+    if config.getoption("lf", False) and item.nodeid in config.cache.get("cache/lastfailed", {}):
+        return True
     suites = [path.resolve() for path in (*config.getini(FEATURES_INI), config.rootpath / "features")]
     for argument in config.option.file_or_dir:
         name, _, test = argument.partition("::")

@@ -321,3 +321,8 @@ def test_the_phase_stop_lasts_until_the_stop_has_returned(at, differences, stop_
     log = blocked_stop().add(at, "log", A, "operation.end", **operation)
     log.add(29, "guest", A, "start.begin", 0.27, resource="web-daemon").listen(29.9, A).good(30, 35, A)
     assert phases(outages_of(log)[0])["stop"] == pytest.approx(stop_s, abs=0.2)
+
+
+def test_the_phase_stop_includes_resources_whose_names_are_not_known(monkeypatch):
+    monkeypatch.setattr("fenceline.judge.timeline.phases.resource_names", lambda *_: {None})  # as after provision
+    test_the_phase_stop_lasts_until_the_stop_has_returned(28, {"resource": "billing"}, 24)

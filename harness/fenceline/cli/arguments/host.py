@@ -39,6 +39,10 @@ def _add_image_choice(parser: argparse.ArgumentParser) -> None:
         "topologies", metavar="TOPOLOGY", nargs="*", help="the images of these topologies (default: the standard image)"
     )
     parser.add_argument("--project", action="store_true", help="the images of the project's topologies and scenarios")
+    _add_guest_options(parser)
+
+
+def _add_guest_options(parser: argparse.ArgumentParser) -> None:
     parser.add_argument("--release", choices=get_args(Release), help="the Debian release, unless a topology sets one")
     add_deb(parser)
 
@@ -60,10 +64,11 @@ def add_image(commands: Commands) -> None:
         lazy("host", "image_prune"),
         "remove guest images that are no longer needed",
         "Keeps the images of the project's and the shipped topologies, and any that a cluster is using.\n"
-        "Each image takes 1 to 2 GiB.",
+        "With --release or --deb, it also keeps the project's images for those. Each image takes 1 to 2 GiB.",
     )
     prune.add_argument("--dry-run", action="store_true", help="only list what would be removed")
     add_json(prune)
+    _add_guest_options(prune)
     image.add("path", lazy("host", "image_path"), "print the folder of the guest image")
     image.add(
         "unit",

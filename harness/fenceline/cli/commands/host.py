@@ -90,6 +90,9 @@ def image_prune(args: argparse.Namespace) -> int:
     try:
         topologies = [load_topology(str(path)) for path in known_topologies()] + project_topologies(project)
         wanted = {required_key(guest, topology.package_groups) for topology in topologies for guest in topology.guests}
+        wanted |= {
+            required_key(*need) for need in _guests(project_topologies(project, args.release), args.deb).values()
+        }
     except (TopologyError, ImageError) as error:
         # A topology that cannot be read might need any image.
         raise HostError(f"nothing is removed: {error}") from error

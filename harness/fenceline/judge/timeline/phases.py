@@ -13,7 +13,7 @@ from fenceline.judge.timeline.intervals import Edge, Ended, Key, Span, to_ns
 from fenceline.judge.timeline.membership import member_losses
 from fenceline.judge.timeline.node_states import OFF
 from fenceline.judge.timeline.ownership import interruptions_during, ownership_intervals
-from fenceline.judge.timeline.resource_actions import resource_actions, resource_names
+from fenceline.judge.timeline.resource_actions import may_be_among, resource_actions, resource_names
 from fenceline.judge.timeline.resources import resource_keys
 from fenceline.judge.timeline.views import views_during
 from fenceline.model.event import (
@@ -142,12 +142,15 @@ class Failover:
 
     def _stops_returned(self, since: Edge, until: Edge) -> Iterator[Edge | None]:
         """Yield the end of each stop on the old owner. A stop may block long after its port has closed."""
-        stops = [("stop", name, self.old_owner) for name in self._names]
         # A start that follows at once is dated up to its error bound earlier; see ``_first``.
         span = Span(since.latest_ns, until.latest_ns + until.error_ns)
         for event in self.history.decisions:
             is_end = event.kind == "operation.end" and event.t_ns in span
-            if is_end and (event.action, event.resource, event.on) in stops:
+            if (
+                is_end
+                and (event.action, event.on) == ("stop", self.old_owner)
+                and may_be_among(event.resource, self._names)
+            ):
                 yield _earliest([Edge.of(event), until])
 
     def _may_include(self, edge: Edge) -> bool:

@@ -21,18 +21,22 @@ def resource_names(topology: Topology, services: Iterable[str], key: Key | None 
     }
 
 
+def may_be_among(resource: str, names: set[str | None]) -> bool:
+    """Return whether ``resource`` is in ``names``. Any is if there are none (as for a replica), or one is unknown."""
+    return not names or None in names or resource in names
+
+
 def resource_actions(
     history: History, kind: str, node: str | None, names: set[str | None], span: Span
 ) -> list[ResourceAction]:
     """Return the events of ``kind``, such as "stop.begin", that may have happened on ``node`` within ``span``.
 
-    They concern the resources with these ``names``. Any resource matches if there are no names (as for a replica), or
-    if one is unknown.
+    They concern the resources with these ``names``.
     """
     return [
         action
         for action in history.of(ResourceAction, node, Span(span.start_ns), kind)
-        if Edge.of(action).span.touches(span) and (not names or None in names or action.resource in names)
+        if Edge.of(action).span.touches(span) and may_be_among(action.resource, names)
     ]
 
 

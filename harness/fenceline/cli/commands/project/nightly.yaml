@@ -1,7 +1,7 @@
 # The chaos campaign that CI runs each night, with a new seed each time. To run it yourself:
 #   fenceline chaos nightly nightly.yaml
 # It fails on any finding that baseline.yaml does not accept.
-# It tests the topologies that your feature files name, unless you list them here:
+# It tests the topologies that your tests name, unless you list them here:
 # topologies: [web, database]
 profiles: {everything: 1}
 driver: virtual   # findings can be replayed, and the load of the host does not matter

@@ -85,7 +85,7 @@ jobs:
         run: pytest --fenceline-driver=uml --junitxml=junit.xml --alluredir=allure-results
       - name: Repeat the features to measure the spread of failover times
         if: env.NIGHTLY == 'true'
-        run: pytest --fenceline-driver=uml --fenceline-repeat=12 --fenceline-time-budget=75min --fenceline-seed="$GITHUB_RUN_NUMBER" --junitxml=junit.xml --alluredir=allure-results
+        run: pytest --fenceline-driver=uml --fenceline-all --fenceline-repeat=12 --fenceline-time-budget=75min --fenceline-seed="$GITHUB_RUN_NUMBER" --junitxml=junit.xml --alluredir=allure-results
       - name: Chaos
         if: env.NIGHTLY == 'true' && !cancelled()
         run: fenceline chaos nightly nightly.yaml --baseline baseline.yaml --alluredir allure-results --seed "$GITHUB_RUN_NUMBER"

@@ -69,7 +69,7 @@ nightly:
     - if: $CI_PIPELINE_SOURCE == "schedule"
     - if: $CI_PIPELINE_SOURCE == "web"
   script:
-    - pytest --fenceline-driver=uml --fenceline-repeat=12 --fenceline-time-budget=2h --fenceline-seed="$CI_PIPELINE_IID" --junitxml=junit.xml --alluredir=allure-results
+    - pytest --fenceline-driver=uml --fenceline-all --fenceline-repeat=12 --fenceline-time-budget=2h --fenceline-seed="$CI_PIPELINE_IID" --junitxml=junit.xml --alluredir=allure-results
     - *accept-regressions
     - fenceline trend --fail-on-regression
 
