@@ -16,6 +16,8 @@ from fenceline.scenario.result_output import reraise_interrupt
 from tests.clocks import WAIT_TIMEOUT_S, eventually
 from tests.plugin_helpers import CONFTEST, session, started
 
+pytestmark = pytest.mark.integration
+
 SCENARIOS = """
     Feature: Verdicts
 

@@ -11,6 +11,8 @@ import pytest
 from fenceline import then
 from tests.plugin_helpers import CONFTEST, session
 
+pytestmark = pytest.mark.integration
+
 #: A fake cluster has no clients, so the other checks would make every run BROKEN.
 ONLY_STEPS = f"""{CONFTEST}
 def judge_steps(events, topology):

@@ -90,6 +90,7 @@ def test_a_run_does_nothing_before_the_members_are_proven(web, tmp_path, monkeyp
     cluster.down()
 
 
+@pytest.mark.integration
 def test_a_clone_with_the_same_host_key_is_refused_at_a_later_login(host_key, tmp_path, monkeypatch):
     command = relay._IDENTITY_COMMAND.replace("/sys/class/dmi/id", str(tmp_path))
     monkeypatch.setattr(relay, "_IDENTITY_COMMAND", command)
@@ -138,6 +139,7 @@ while any(listener.poll() is None for listener in listeners):
 """
 
 
+@pytest.mark.integration
 def test_a_director_reports_only_the_advertisements_of_its_own_routers(tmp_path):
     skip_unless("ip", "unshare")
     (ours := tmp_path / "ours").write_text("virtual_router_id 51")
@@ -148,6 +150,7 @@ def test_a_director_reports_only_the_advertisements_of_its_own_routers(tmp_path)
     assert not (tmp_path / "theirs.out").read_text()
 
 
+@pytest.mark.integration
 def test_only_a_later_pass_clears_a_failed_rehearsal(project, monkeypatch):
     (project / FILE).write_text(yaml.safe_dump(raw_settings()))
     for title in ("Dangerous", "Fixed"):
@@ -177,6 +180,7 @@ _FEATURE = "Feature: Live\n" + "".join(
 )
 
 
+@pytest.mark.integration
 @pytest.mark.parametrize(("answer", "result"), [(None, "add --yes"), ("y", "not confirmed"), ("shop", "the run began")])
 def test_a_live_run_shows_all_plans_and_asks(tmp_path, answer, result):
     files = {FILE: yaml.safe_dump(raw_settings()), "conftest.py": _CONFTEST, "a.feature": _FEATURE, "pytest.ini": ""}

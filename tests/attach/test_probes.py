@@ -185,6 +185,7 @@ def check_probes(folder: Path) -> None:
         assert relay.probe_results.pop()["error"] == remote_error
 
 
+@pytest.mark.integration
 @pytest.mark.skipif(os.geteuid() != 0, reason="needs root to make a namespace")
 def test_https_and_command_probes(tmp_path):
     in_namespace = ["unshare", "--net", "sh", "-c", 'ip link set lo up; exec "$@"', "sh"]

@@ -214,6 +214,7 @@ def test_the_abort_probe_fails_with_its_command():
     )
 
 
+@pytest.mark.integration
 def test_the_agent_undoes_everything_once_its_lease_is_no_longer_renewed(tmp_path):
     lease, marker = tmp_path / "lease", tmp_path / "undone"
     (tmp_path / "remove").write_text(f"touch {marker}")

@@ -37,6 +37,7 @@ def test_missing_sudo_is_explained(host_key, tmp_path, monkeypatch):
         Relay("node", None)
 
 
+@pytest.mark.integration
 def test_commands_run_and_are_logged_without_secrets(host_key, tmp_path):
     audit = AuditLog(tmp_path / "audit.log")
     audit.add_secret("hunter2")

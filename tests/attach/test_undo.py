@@ -86,6 +86,7 @@ def stack(web, cib):
     return stack
 
 
+@pytest.mark.integration
 @pytest.mark.parametrize(
     ("change", "subject", "inject", "effect"),
     [
@@ -120,6 +121,7 @@ def test_a_value_that_the_administrator_set_during_the_scenario_stays(stack, cib
         stack.set_property("maintenance-mode", "true")
 
 
+@pytest.mark.integration
 def test_a_node_that_has_not_joined_does_not_change_its_outdated_cib(stack, cib):
     stack.standby("rs-01", True)
     cib.write_text(outdated := cib.read_text().replace('join="member"', 'join="down"'))
@@ -257,6 +259,7 @@ def test_rules_do_not_count_as_removed_if_the_tool_fails(stub, firewall):
     assert shell(firewall("fenceline_test").remove_script)
 
 
+@pytest.mark.integration
 @pytest.mark.parametrize(
     ("isolation", "takeover", "outcome"),
     [

@@ -110,6 +110,7 @@ class Net:
             deliver()
 
 
+@pytest.mark.integration
 def test_the_failover_time_is_within_its_error_bound(simulation):
     """Test the client and the judge on a simulated network. benchmarks/failover_error.py uses a real one."""
     net = Net(simulation)
@@ -122,6 +123,7 @@ def test_the_failover_time_is_within_its_error_bound(simulation):
     assert result["p95"] <= TARGET_P95_S, result
 
 
+@pytest.mark.integration
 @pytest.mark.skipif(os.geteuid() != 0 or not hasattr(socket, "AF_PACKET"), reason="needs root for the fabric")
 def test_a_known_outage_in_a_real_fabric_is_seen_completely(monkeypatch):
     """A busy host makes the outage longer, but it is never shorter than its error bound allows."""

@@ -38,6 +38,8 @@ from tests.chaos.campaign_helpers import NO_BASELINE, PLAN, ScriptedCampaign, ge
 from tests.fakecluster import ROOT
 from tests.report.allure_nights import night_results
 
+pytestmark = pytest.mark.integration
+
 
 @pytest.fixture(autouse=True)
 def _in_checkout(monkeypatch):

@@ -18,6 +18,8 @@ from fenceline.cli.commands.nightly import confirm, write_reports
 from tests.chaos.campaign_helpers import NO_BASELINE, PLAN, ScriptedCampaign
 from tests.fakecluster import ROOT
 
+pytestmark = pytest.mark.integration
+
 
 @pytest.fixture(autouse=True)
 def _in_checkout(monkeypatch):

@@ -15,6 +15,8 @@ from tests.fakecluster import ROOT
 from tests.plugin_helpers import CONFTEST
 from tests.small_disk import FILLER, SmallDisk, fill, small_disk
 
+pytestmark = pytest.mark.integration
+
 MESSAGE = "the disk is full (No space left on device)"
 
 

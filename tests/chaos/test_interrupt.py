@@ -24,6 +24,8 @@ from tests.clocks import WAIT_TIMEOUT_S, eventually
 from tests.fakecluster import ROOT
 from tests.plugin_helpers import CONFTEST, started
 
+pytestmark = pytest.mark.integration
+
 
 @contextlib.contextmanager
 def python_in(folder: Path, *arguments: object, **environment: str) -> Iterator[subprocess.Popen]:

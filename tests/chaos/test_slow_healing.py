@@ -10,6 +10,8 @@ from fenceline.core.project import current_project
 from fenceline.machines.virtual.kernel_build import find_kernel
 from fenceline.model.verdict import Verdict
 
+pytestmark = pytest.mark.integration
+
 
 @pytest.mark.slow
 @pytest.mark.timeout(1200)

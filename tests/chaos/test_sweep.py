@@ -175,6 +175,7 @@ def test_coverage_reports_the_untested_points():
     )
 
 
+@pytest.mark.integration
 def test_the_base_runs_first_and_finished_runs_are_not_repeated(tmp_path):
     (tmp_path / "script.json").write_text("{}")
 
@@ -217,6 +218,7 @@ def test_usage_errors_are_reported_before_anything_runs(tmp_path, capsys, monkey
     assert message in capsys.readouterr().err
 
 
+@pytest.mark.integration
 def test_an_interrupt_during_the_first_run_leaves_nothing(tmp_path, capsys, monkeypatch):
     def interrupted(workers, within):
         eventually((tmp_path / "script.episodes").exists, "the base run to start")
@@ -246,6 +248,7 @@ def test_a_later_interrupt_shows_how_to_resume(tmp_path, capsys):
     )
 
 
+@pytest.mark.integration
 def test_a_worker_interrupted_during_startup_exits_silently():
     code = (
         "import sys, fenceline.chaos.local_runner as module\n"

@@ -383,6 +383,7 @@ def test_a_closed_stdout_is_not_an_error(monkeypatch, capsys):
     assert capsys.readouterr().err == ""
 
 
+@pytest.mark.integration
 def test_a_broken_pipe_is_not_an_error():
     done = subprocess.run(
         f"{sys.executable} -m fenceline.cli topology schema | head -n 1",

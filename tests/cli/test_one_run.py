@@ -80,6 +80,7 @@ def test_open_never_shows_a_page_that_came_with_the_folder(fenceline, tmp_path, 
     assert fenceline("open") == (0, f"{page}\n") and opened == [page.as_uri()] and "evil()" not in page.read_text()
 
 
+@pytest.mark.integration
 @pytest.mark.parametrize(
     "command",
     ["steps", "fault list", "topology list", "topology check web-iscsi", "judge latest", "doctor"],

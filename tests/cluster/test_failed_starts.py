@@ -82,6 +82,7 @@ def test_the_wait_ends_at_once_and_the_run_is_invalid(tmp_path):
         assert judgement.reason.endswith(caught.value.message)
 
 
+@pytest.mark.integration
 def test_a_service_that_never_answers_is_reported_with_the_error_of_its_last_probe(tmp_path):
     with make_cluster(FINAL, tmp_path) as cluster:
         cluster.client.services, cluster.answering["orders"] = ("orders",), False

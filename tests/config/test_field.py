@@ -21,6 +21,8 @@ from tests.config.clusters import CASES
 from tests.config.field_helpers import FIELD, input_files
 from tests.config.source.tools_helpers import TOOLS, in_image
 
+pytestmark = pytest.mark.integration
+
 NAMES = sorted(path.name for path in FIELD.iterdir())
 PROJECTS = {}
 

@@ -1,6 +1,10 @@
 """A short run of the fuzzer for ``adopt``."""
 
+import pytest
+
 from tests.config.fuzz import examples, failures
+
+pytestmark = pytest.mark.integration
 
 
 def test_corrupted_configuration_gives_a_project_or_an_error_message():

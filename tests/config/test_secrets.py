@@ -229,6 +229,7 @@ def test_an_ordinary_setting_is_not_taken_for_a_secret(name, text):
     assert Secrets([(name, f"{text}\n")]).substitute(f"{text}\n") == f"{text}\n"
 
 
+@pytest.mark.integration
 def test_no_secret_is_in_a_run_folder_or_in_allure_results(tmp_path):
     project = adopt(tmp_path, INPUTS["crm"])
     (project / "conftest.py").write_text(CONFTEST)  # a fake cluster

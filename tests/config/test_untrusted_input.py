@@ -469,6 +469,7 @@ def strings_by_key():
 STRINGS = strings_by_key()
 
 
+@pytest.mark.integration
 @pytest.mark.parametrize("key", STRINGS)
 def test_no_single_string_reaches_the_host(key, tmp_path, audit):
     """The rest of the case stays valid. With many payloads at once, adopt refuses the input before it writes."""

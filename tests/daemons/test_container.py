@@ -73,6 +73,7 @@ def test_exit_codes_of_a_stopped_resource(name, action, code):
         assert done.stdout == ""
 
 
+@pytest.mark.integration
 def test_ledger_agent_starts_and_stops_the_server(tmp_path):
     text = (
         AGENTS["ledger"]

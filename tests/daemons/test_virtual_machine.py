@@ -91,6 +91,7 @@ def disks(tmp_path):
     return tmp_path
 
 
+@pytest.mark.integration
 def test_machine_keeps_acknowledged_writes_and_names_its_host(disks):
     port, records = free_port(), []
     for host in ("host-01", "host-02"):
@@ -120,6 +121,7 @@ def qmp_command(monitor, name: str, arguments=None):
         return [next(answers), next(answers)][1]["return"]
 
 
+@pytest.mark.integration
 def test_memory_written_during_a_migration_arrives(disks):
     """Regression: without ``empty_tlb``, eight pages were stale after each migration, and QEMU exited."""
     port, old, new = free_port(), disks / "old", disks / "new"

@@ -104,6 +104,7 @@ def liveness(roles: RoleMap, events: list[Event]):
     return check("failover budget", History(events, roles.topology))
 
 
+@pytest.mark.integration
 def test_table_matches_the_reviewed_copy():
     assert list(table()) == TABLE.read_text().splitlines(), (
         "review the differences, then run: python -m tools.reference.impacts table > tests/faults/impacts.txt"
@@ -115,11 +116,13 @@ def test_the_page_is_up_to_date():
     assert saved_page.read_text() == page(table()), "run: python -m tools.reference.impacts > docs/reference/impacts.md"
 
 
+@pytest.mark.integration
 def test_every_fault_is_in_the_table():
     seen = {fault.name for _, fault, _ in cases()}
     assert set(shipped_faults()) == seen
 
 
+@pytest.mark.integration
 def test_long_outage_fails_if_the_service_is_required():
     passed = [
         title
@@ -130,6 +133,7 @@ def test_long_outage_fails_if_the_service_is_required():
     assert not passed
 
 
+@pytest.mark.integration
 def test_long_outage_does_not_fail_if_the_service_is_exempt():
     failed = [
         title

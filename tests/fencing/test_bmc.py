@@ -134,6 +134,7 @@ def test_a_wrong_password_is_refused(bench):
     assert bench.machines[FIRST].calls == []
 
 
+@pytest.mark.integration
 def test_silent_mode_ignores_requests_until_it_ends(bench):
     bench.rack.set_mode(FIRST, BmcMode.SILENT)
     assert bench.power(FIRST, "off", tries=1)[0] != 0
@@ -205,6 +206,7 @@ def test_gentle_mode_lets_the_machine_shut_down(bench, buttons):
     assert buttons.pressed == [(FIRST, True)] and not bench.rack.has_pressed(FIRST)
 
 
+@pytest.mark.integration
 def test_gentle_mode_cuts_the_power_of_a_machine_that_ignores_the_button(bench, buttons, monkeypatch):
     monkeypatch.setattr(bench.log, "clock", BlockingClock())
     bench.rack.set_mode(FIRST, BmcMode.GENTLE(1))
@@ -215,6 +217,7 @@ def test_gentle_mode_cuts_the_power_of_a_machine_that_ignores_the_button(bench, 
     assert bench.machines[FIRST].calls == ["power_off fence"] and buttons.pressed == [(FIRST, True)]
 
 
+@pytest.mark.integration
 def test_a_bmc_on_the_node_supply_is_dead_after_a_power_cut(bench):
     bench.rack.set_mode(FIRST, BmcMode.ON_NODE_SUPPLY)
     assert bench.power(FIRST, "off")[0] == 0  # fencing does not interrupt the supply
@@ -241,6 +244,7 @@ def test_leaves_off_mode_never_restores_the_power(bench, action):
     assert bench.machines[FIRST].calls == ["power_off fence"]
 
 
+@pytest.mark.integration
 def test_slow_mode_acts_once_and_does_not_delay_other_bmcs(bench, later, monkeypatch):
     bench.rack.set_mode(FIRST, BmcMode.SLOW(3))
     endpoint, received = bench.rack._devices[FIRST].endpoint, []

@@ -21,6 +21,8 @@ from tests.clocks import WAIT_TIMEOUT_S, eventually
 from tests.fabrics import real_fabric, skip_unless
 from tests.fencing.conftest import Bench, FakeMachine
 
+pytestmark = pytest.mark.integration
+
 NODE = "rs-01"
 
 

@@ -88,6 +88,7 @@ def test_a_busy_child_dies_with_its_parent():
     assert process.wait_exit(pid, WAIT_TIMEOUT_S)
 
 
+@pytest.mark.integration
 def test_ctrl_c_that_another_thread_receives_interrupts_the_child():
     """Like a signal just before the read, it does not wake the waiting parent."""
 

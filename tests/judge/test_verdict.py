@@ -357,6 +357,7 @@ def test_a_bad_line_in_the_middle_is_an_error(saved):
         load_run(folder)
 
 
+@pytest.mark.integration
 def test_a_hundred_thousand_events_are_judged_quickly():
     log = green()
     original_events = log.events[:]

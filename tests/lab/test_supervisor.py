@@ -26,6 +26,8 @@ from tests.clocks import WAIT_TIMEOUT_S, FakeClock, eventually
 from tests.fakecluster import COMMAND, ROOT
 from tests.judge.logs import topology
 
+pytestmark = pytest.mark.integration
+
 
 @pytest.fixture(autouse=True)
 def state(tmp_path, monkeypatch):

@@ -44,6 +44,8 @@ from tests.machines.contract_helpers import (
     spec,
 )
 
+pytestmark = pytest.mark.integration
+
 #: Two processes in one group, each writing the time to the agent's line. A panic kills them.
 UML_KERNEL = """#!/usr/bin/python3 -S
 import os, shutil, socket, sys, threading, time

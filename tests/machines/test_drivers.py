@@ -96,6 +96,7 @@ ProvisionedCluster(load_topology("web-ipv6"), EventLog(), Path("consoles"), Clus
 """
 
 
+@pytest.mark.integration
 @pytest.mark.parametrize("driver", ["auto", "libvirt"])
 def test_only_auto_says_why_and_uses_the_next_driver_if_no_machine_starts(driver, tmp_path):
     skip_unless("ip", "nft", "qemu-system-x86_64", "qemu-img")

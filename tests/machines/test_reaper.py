@@ -81,6 +81,7 @@ def test_nothing_to_reap(tmp_path, folder):
     assert reap(folder) == [] == reap(tmp_path / "nowhere")
 
 
+@pytest.mark.integration
 def test_a_live_run_is_left_alone(folder, tmp_path, child):
     own_folder = run_folder(tmp_path)
     journal = Journal(folder / "a.jsonl")
@@ -327,6 +328,7 @@ def sleepers_of(identity: str) -> list[int]:
     return matches
 
 
+@pytest.mark.integration
 @needs_netns
 def test_a_run_killed_at_any_step_leaves_nothing(folder, tmp_path):
     """Kill about three dozen runs, each one step later than the last, and reap them."""
@@ -362,6 +364,7 @@ def test_a_run_killed_at_any_step_leaves_nothing(folder, tmp_path):
     assert all(created)  # the last run created everything
 
 
+@pytest.mark.integration
 def test_the_folder_of_a_killed_run_without_a_namespace_is_removed(folder, tmp_path):
     """This part needs no root."""
     context = multiprocessing.get_context("forkserver")
@@ -377,6 +380,7 @@ def test_the_folder_of_a_killed_run_without_a_namespace_is_removed(folder, tmp_p
         assert not (tmp_path / f"fl-{identity}").exists() and list(folder.iterdir()) == []
 
 
+@pytest.mark.integration
 @needs_netns
 def test_a_process_in_the_namespace_is_found_without_a_journal_entry(folder):
     """The run is killed between starting a machine and recording its pid."""

@@ -29,7 +29,10 @@ from tests.clocks import WAIT_TIMEOUT_S, eventually
 TOPOLOGY = Path(__file__).parents[2] / "topologies" / "web-iscsi.yaml"
 RANDOM_KILLS = 300  # runs without a fabric, about 10 ms each
 RANDOM_FABRIC_KILLS = 60  # runs with a fabric, about 200 ms each
-pytestmark = pytest.mark.skipif(os.geteuid() != 0, reason="needs root to make a network namespace")
+pytestmark = [
+    pytest.mark.integration,
+    pytest.mark.skipif(os.geteuid() != 0, reason="needs root to make a network namespace"),
+]
 
 
 class KillingJournal(Journal):

@@ -13,6 +13,8 @@ import pytest
 from fenceline.machines.image import guest_image
 from fenceline.machines.supported_host import require_supported_host
 
+pytestmark = pytest.mark.integration
+
 CHECKOUT = Path(__file__).parents[2]
 MACOS = """
 import os, platform, select, socket, time

@@ -66,6 +66,7 @@ def test_addresses_are_unique(topology):
         assert not {settings.subnet.network_address, settings.subnet.broadcast_address} & set(used)
 
 
+@pytest.mark.integration
 def test_macs_are_unique_and_map_to_their_node(topology):
     macs = {
         (node, network): mac(topology, node, network)

@@ -130,6 +130,7 @@ def run_with_plugin(tmp_path: Path, group: str, module: str, text: str, script: 
     return json.loads(done.stdout)
 
 
+@pytest.mark.integration
 def test_a_plugin_can_add_a_stack(tmp_path):
     assert run_with_plugin(tmp_path, "fenceline.stacks", "coffee_ha", STACK_PLUGIN, STACK_CHECK) == [
         3.0,
@@ -303,6 +304,7 @@ print(json.dumps([topology.storage_host("web"), mount.device,
 """
 
 
+@pytest.mark.integration
 def test_a_plugin_can_add_a_kind_of_storage(tmp_path):
     assert run_with_plugin(tmp_path, "fenceline.storage", "coffee_tapes", STORAGE_PLUGIN, STORAGE_CHECK) == [
         "san-01",
@@ -394,6 +396,7 @@ print(json.dumps([service.daemon.process_name, service.port, service.protocol, l
 """
 
 
+@pytest.mark.integration
 def test_a_plugin_can_add_an_application(tmp_path):
     assert run_with_plugin(tmp_path, "fenceline.daemons", "coffee_grounds", DAEMON_PLUGIN, DAEMON_CHECK) == [
         "grindd",

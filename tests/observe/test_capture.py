@@ -54,6 +54,7 @@ def test_a_stuck_capture_is_reported_and_the_others_are_stopped(monkeypatch):
     capture.stop()
 
 
+@pytest.mark.integration
 @pytest.mark.skipif(os.geteuid() != 0 or shutil.which("tcpdump") is None, reason="needs root and tcpdump")
 def test_packets_of_the_service_network(tmp_path):
     topology = logs.topology()

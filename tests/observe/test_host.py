@@ -48,6 +48,7 @@ def test_wait_time_between_two_samples():
     assert waited_s(before, after) == {"rs-01": 1.5, "rs-02": 0.0, "rs-03": 0.1}
 
 
+@pytest.mark.integration
 @pytest.mark.alone
 @pytest.mark.skipif(not Path("/proc/self/schedstat").exists(), reason="this kernel counts no waits")
 def test_tasks_that_share_a_cpu_wait_for_it(monkeypatch):

@@ -154,6 +154,7 @@ assert judgement_to_json(judgement) == judgement_to_json(judge_folder(disk))
 """
 
 
+@pytest.mark.integration
 @pytest.mark.skipif(os.geteuid() != 0 or shutil.which("unshare") is None, reason="needs root, for a small disk")
 def test_the_verdict_on_a_full_disk_is_reproducible_from_the_file(tmp_path):
     def run_with_free_space(kib):

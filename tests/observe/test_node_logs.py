@@ -243,6 +243,7 @@ def test_the_agent_cuts_a_flood_into_small_reports_and_says_what_it_dropped(tmp_
 FENCING = "Requesting peer fencing (reboot) targeting rs-01"
 
 
+@pytest.mark.integration
 @pytest.mark.parametrize("noise", ["x", controld("x")])
 def test_a_flood_is_cut_short_and_displaces_neither_the_fencing_nor_other_nodes(node_logs, tmp_path, noise):
     node_logs.add_lines("rs-02", report(*[noise] * 21_000, controld(FENCING)), ARRIVED_NS)
@@ -255,6 +256,7 @@ def test_a_flood_is_cut_short_and_displaces_neither_the_fencing_nor_other_nodes(
     assert any("1000 lines dropped" in text and pacemaker.PACEMAKER_LOG in text for _, text in lines)
 
 
+@pytest.mark.integration
 def test_a_flood_of_decisions_does_not_fill_the_event_log(node_logs, events):
     node_logs.add_lines("rs-02", report(*[controld(FENCING)] * 21_000), ARRIVED_NS)
     assert len(events.events()) == 20_000

@@ -131,6 +131,7 @@ def test_a_truncated_disk_or_a_pruned_image_is_not_used(project):
     assert load(project).is_blank
 
 
+@pytest.mark.integration
 @needs_ansible
 @pytest.mark.parametrize("name", ["roles/web/tasks/main.yml", "shared.yml", "templates/a.j2"])
 def test_a_role_or_file_outside_the_project_invalidates_the_disks(project, name):
@@ -144,6 +145,7 @@ def test_a_role_or_file_outside_the_project_invalidates_the_disks(project, name)
     assert load(project).is_blank
 
 
+@pytest.mark.integration
 @needs_ansible
 @pytest.mark.parametrize("name", ["roles/vrrp/tasks/main.yml", "variables.yml"])
 def test_what_a_role_outside_the_project_depends_on_invalidates_the_disks(project, name):
@@ -236,6 +238,7 @@ def test_a_playbook_that_has_failed_does_not_run_for_each_scenario(project, star
     assert len(started) == 1
 
 
+@pytest.mark.integration
 def test_a_scenario_shows_why_provisioning_failed_without_a_traceback(project, tmp_path):
     foreign = shutil.copytree(project, tmp_path / "foreign") / "topologies" / "web.yaml"
     given = f'Given the topology "{foreign}" is up and "web" is answering'

@@ -14,6 +14,7 @@ from fenceline.machines.virtual.kernel_build import find_kernel
 from fenceline.model.load import load_blank_topology
 
 pytestmark = [
+    pytest.mark.integration,
     pytest.mark.slow,
     pytest.mark.skipif(
         not (rootless.is_root() and shutil.which("ansible-playbook") and find_kernel()),

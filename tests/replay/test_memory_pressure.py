@@ -10,6 +10,8 @@ import pytest
 
 from fenceline.machines.virtual.kernel_build import find_kernel
 
+pytestmark = pytest.mark.integration
+
 SCHEDULE = """\
 topology: haproxy-keepalived
 driver: virtual

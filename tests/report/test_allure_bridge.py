@@ -13,6 +13,8 @@ from fenceline.report.allure_bridge import attach_run, severity_of
 from fenceline.report.allure_metadata import categories, with_category
 from tests.report.allure_bridge_helpers import parameters
 
+pytestmark = pytest.mark.integration
+
 
 def labels(result: dict[str, Any], name: str) -> list[str]:
     return sorted(label["value"] for label in result["labels"] if label["name"] == name)

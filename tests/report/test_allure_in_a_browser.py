@@ -20,6 +20,7 @@ from tests.report.viewer_helpers import browser  # noqa: F401  (a fixture)
 
 ALLURE_2 = "allure-commandline@2.46.2"
 pytestmark = [
+    pytest.mark.integration,
     pytest.mark.skipif(shutil.which("npm") is None, reason="no npm: apt-get install nodejs npm"),
     pytest.mark.timeout(900),
 ]

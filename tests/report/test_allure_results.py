@@ -122,6 +122,7 @@ def only_result(folder, step: str, *options: str) -> dict:
     return results[0]
 
 
+@pytest.mark.integration
 def test_repetitions_on_xdist_workers_continue_the_history_of_a_single_run(tmp_path):
     single = only_result(tmp_path, "the second run fails")
     repeated = only_result(tmp_path, "the second run fails", "--fenceline-repeat=3", "-n2")
@@ -132,11 +133,13 @@ def test_repetitions_on_xdist_workers_continue_the_history_of_a_single_run(tmp_p
     ]
 
 
+@pytest.mark.integration
 def test_a_later_point_of_a_sweep_hides_no_failure(tmp_path):
     result = only_result(tmp_path, "the first point fails")
     assert [step["status"] for step in result["steps"]] == ["failed", "passed", "passed"]
     assert result["status"] == "failed" and "injection point 1.0" in result["steps"][0]["name"]
 
 
+@pytest.mark.integration
 def test_an_interrupted_scenario_has_not_passed(tmp_path):
     assert only_result(tmp_path, "it is interrupted")["status"] == "broken"

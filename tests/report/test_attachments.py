@@ -42,6 +42,7 @@ JUDGED = """
 """
 
 
+@pytest.mark.integration
 def test_a_run_is_attached_with_picture_tables_and_data(run, run_folder, monkeypatch):
     monkeypatch.setenv("RUN", str(run_folder))
     files = attached(run(JUDGED.format("PASS", "nothing")))
@@ -59,6 +60,7 @@ def test_a_run_is_attached_with_picture_tables_and_data(run, run_folder, monkeyp
     assert not [name for name in files if "consoles" in name or "logs" in name]
 
 
+@pytest.mark.integration
 def test_consoles_and_logs_are_attached_unless_the_run_passed(run, run_folder, monkeypatch):
     monkeypatch.setenv("RUN", str(run_folder))
     files = attached(run(JUDGED.format("FAIL", "AssertionError")))
@@ -66,6 +68,7 @@ def test_consoles_and_logs_are_attached_unless_the_run_passed(run, run_folder, m
     assert "consoles/gone.log" not in files
 
 
+@pytest.mark.integration
 def test_a_run_that_cannot_be_drawn_does_not_fail_the_test_and_says_so(run, run_folder, monkeypatch):
     (run_folder / "events.jsonl").write_text("no event\nno event\n{}\n")
     monkeypatch.setenv("RUN", str(run_folder))

@@ -28,6 +28,7 @@ onload = () => {{ for (const frame of document.querySelectorAll("iframe"))
 </script>"""
 
 pytestmark = [
+    pytest.mark.integration,
     pytest.mark.skipif(BROWSER is None, reason="no Chromium: apt-get install chromium"),
     pytest.mark.timeout(300),
 ]

@@ -84,6 +84,7 @@ def test_a_bad_setting_is_refused(tmp_path, value):
         delete_expired(Project.of(tmp_path), print)
 
 
+@pytest.mark.integration
 @pytest.mark.parametrize(("option", "stays"), [("-q", False), ("--runs-dir=other", True)])
 def test_pytest_applies_the_setting_of_a_generated_project(project, option, stays):
     folder = old_folder(project.runs, 1)

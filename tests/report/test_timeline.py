@@ -372,6 +372,7 @@ def test_no_label_overlaps_another_or_leaves_the_picture(make):
     assert [box for box in boxes(root) if box[1] < 0 or box[2] > WIDTH or box[3] < 0 or box[4] > height] == []
 
 
+@pytest.mark.integration
 def test_the_picture_of_a_long_run_stays_small():
     log = [
         event(index * 0.02, "reply", service="web", ok=index % 3 > 0, sent_ns=at(index * 0.02 - 0.001), sender="rs-01")

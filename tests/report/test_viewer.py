@@ -64,6 +64,7 @@ def position(page, lane: str, seconds: float) -> tuple[float, float]:
     )
 
 
+@pytest.mark.integration
 def test_zoom_and_pan(page):
     page.click("#zoom-in")
     expect(page.locator("#view")).to_have_text("5.000 s to 15.000 s")
@@ -137,6 +138,7 @@ CanvasRenderingContext2D.prototype.fillText = function (text, x, y, room = 1e6) 
 LONGEST_OPENING = tuple(f"The {part} is {'very ' * 36}long." for part in ("harm", "cause", "setting"))
 
 
+@pytest.mark.integration
 @pytest.mark.parametrize(
     ("run", "expected"),
     [
@@ -216,6 +218,7 @@ def test_the_picture_of_a_clean_failover_has_no_overlap_and_a_grey_start_up(tmp_
     assert re.search(rf'stroke="{palette.FAINT}"[^>]*><title>failed during the start-up', svg)
 
 
+@pytest.mark.integration
 def test_requests_are_drawn_within_the_outage():
     """Each failure is logged a second after its request, which is after the new owner's first reply."""
     events = outage(5.5).events

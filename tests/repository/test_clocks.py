@@ -44,6 +44,7 @@ def loops_over_sets(text: str) -> list[int]:
     return sorted(lines)
 
 
+@pytest.mark.integration
 def test_no_code_loops_over_a_set():
     assert [
         f"{path.relative_to(ROOT)}:{line}" for path in MODULES.values() for line in loops_over_sets(path.read_text())

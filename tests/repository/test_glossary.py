@@ -5,6 +5,8 @@ from __future__ import annotations
 import ast
 import re
 
+import pytest
+
 from tests.sources import MODULES, ROOT
 
 GLOSSARY = (ROOT / "docs" / "reference" / "glossary.md").read_text()
@@ -24,6 +26,7 @@ def classes() -> dict[str, list[str]]:
     return modules_by_class
 
 
+@pytest.mark.integration
 def test_a_glossary_term_names_at_most_one_class():
     duplicates = {name: modules for name, modules in classes().items() if len(modules) > 1 and name in terms(GLOSSARY)}
     assert duplicates == {}

@@ -4,6 +4,8 @@ from __future__ import annotations
 
 import re
 
+import pytest
+
 from tests.sources import MODULES, ROOT, imported
 
 
@@ -20,6 +22,7 @@ def modules_in_cycles(imports: dict[str, set[str]]) -> set[str]:
     return {name for name in imports if name in reachable(name, imports)}
 
 
+@pytest.mark.integration
 def test_there_are_no_import_cycles():
     imports = {name: imported(path) - {name} for name, path in MODULES.items()}
     assert not sorted(modules_in_cycles(imports))

@@ -18,6 +18,8 @@ import pytest
 from fenceline.machines.image.guest_image import recipe_key
 from tests.plugin_helpers import CONFTEST
 
+pytestmark = pytest.mark.integration
+
 CHECKOUT = Path(__file__).resolve().parents[2]
 #: The folders of the checkout that go into the wheel, and their locations in it.
 PARTS = {

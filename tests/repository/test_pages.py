@@ -119,6 +119,7 @@ def shell(tmp_path):
     return run
 
 
+@pytest.mark.integration
 def test_the_tutorial_works_from_start_to_finish(tmp_path, shell, monkeypatch, capfd, fake_clusters):
     monkeypatch.setenv("FENCELINE_STATE", str(tmp_path / "state"))
     monkeypatch.chdir(tmp_path)
@@ -149,6 +150,7 @@ def test_the_tutorial_works_from_start_to_finish(tmp_path, shell, monkeypatch, c
     assert expected == []
 
 
+@pytest.mark.integration
 def test_the_example_plugin_is_found_and_works(tmp_path, shell):
     """The files are laid out like an installed package: modules next to the metadata with the entry points."""
     parts = plugin_files()
@@ -173,6 +175,7 @@ def test_the_example_plugin_is_found_and_works(tmp_path, shell):
     assert "the cluster has 9 nodes" in done.stdout, done.stdout
 
 
+@pytest.mark.integration
 def test_the_example_code_works_in_a_conftest(tmp_path, shell):
     parts = plugin_files()
     (tmp_path / "conftest.py").write_text(

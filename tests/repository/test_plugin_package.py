@@ -16,6 +16,8 @@ import pytest
 
 from tests.installed import write_metadata
 
+pytestmark = pytest.mark.integration
+
 PLUGIN = Path(__file__).parents[1] / "plugin"
 ROOT = PLUGIN.parents[1]
 

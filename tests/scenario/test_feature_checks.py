@@ -274,6 +274,7 @@ GOOD = f"""
 """
 
 
+@pytest.mark.integration
 def test_collected_from_the_files_alone(tmp_path):
     done = session(tmp_path, GOOD, options=("--collect-only", "-q"))
     assert "f0.feature::test_one_thing" in done.output
@@ -281,6 +282,7 @@ def test_collected_from_the_files_alone(tmp_path):
     assert "3 tests collected" in done.output and done.code == 0
 
 
+@pytest.mark.integration
 def test_scenarios_are_grouped_by_cluster(tmp_path):
     done = session(
         tmp_path,
@@ -312,6 +314,7 @@ def test_scenarios_are_grouped_by_cluster(tmp_path):
     ]
 
 
+@pytest.mark.integration
 def test_problems_are_reported_at_collection_and_nothing_runs(tmp_path):
     done = session(
         tmp_path,
@@ -332,6 +335,7 @@ def test_problems_are_reported_at_collection_and_nothing_runs(tmp_path):
     assert "Traceback" not in done.output
 
 
+@pytest.mark.integration
 def test_a_feature_may_be_anywhere(tmp_path):
     """A feature outside the checkout, in a folder without a conftest, gets its steps from the plugin."""
     (tmp_path / "my.feature").write_text(

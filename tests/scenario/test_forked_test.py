@@ -20,6 +20,7 @@ from fenceline.machines.virtual.kernel_build import find_kernel
 from tests.clocks import eventually
 
 pytestmark = [
+    pytest.mark.integration,
     pytest.mark.slow,
     pytest.mark.timeout(900),
     pytest.mark.skipif(find_kernel() is None, reason="needs the virtual driver's kernel: run `fenceline kernel build`"),

@@ -35,6 +35,7 @@ def test_a_gate(times_s, unmeasured, is_met, text):
     assert (actual == "PASS") is is_met and text in reason
 
 
+@pytest.mark.integration
 @pytest.mark.parametrize(
     ("tags", "options", "status", "text"),
     [
@@ -63,6 +64,7 @@ def test_the_repetitions_of_a_scenario_belong_together(test_id, expected):
     assert without_repetition(test_id) == expected
 
 
+@pytest.mark.integration
 def test_a_malformed_gate_on_examples_is_refused(tmp_path):
     outline = FEATURE.format(tags="").replace("Scenario:", "Scenario Outline:")
     done = session(tmp_path, f"{outline}        @p50(100ms)\n        Examples:\n          | a |\n          | 1 |\n")

@@ -7,6 +7,8 @@ import sys
 
 import pytest
 
+pytestmark = pytest.mark.integration
+
 _PRINT_OPTIONS = """
 import pytest
 from fenceline.scenario.options import project_of

@@ -12,6 +12,8 @@ import pytest
 
 from fenceline.model.load import TOPOLOGY_DIR
 
+pytestmark = pytest.mark.integration
+
 OURS = """
     Feature: Ours
       Scenario: A cut

@@ -88,6 +88,7 @@ FEATURE = """
 """
 
 
+@pytest.mark.integration
 @pytest.mark.parametrize("workers", ["-n0", "-n1"])
 def test_a_scenario_runs_without_the_step_and_then_at_each_point(tmp_path, workers):
     options = ("--fenceline-driver=virtual", "--fenceline-seed=7", "-rA", workers)
@@ -108,6 +109,7 @@ def test_a_scenario_runs_without_the_step_and_then_at_each_point(tmp_path, worke
         assert f"PASSED f0.feature::test_everywhere at {at / 1e9:.9f} s" in run.output
 
 
+@pytest.mark.integration
 def test_every_moment_includes_the_events_in_between(tmp_path):
     feature = FEATURE.replace("2 moments", "every moment")
     run = session(tmp_path, feature, options=("--fenceline-driver=virtual",), conftest=STEPS)

@@ -71,6 +71,7 @@ def test_a_truncated_copy_for_qemu_is_made_again(tmp_path):
     assert base_image(tmp_path / "rootfs.ext4").read_bytes() == BZIMAGE
 
 
+@pytest.mark.integration
 @pytest.mark.skipif(not shutil.which("gcc"), reason="needs gcc")
 def test_truncated_programs_are_compiled_again(cache):
     library_size, machine_program = seeded_library().stat().st_size, program()

@@ -36,6 +36,8 @@ from fenceline.scenario.run import Run
 from fenceline.stacks.base import make_stack
 from tests.untrusted.inputs import SECRET
 
+pytestmark = pytest.mark.integration
+
 TOKEN = "planted"
 SECRETS = Secrets(bytes(32))
 #: The fields that no shipped topology uses.

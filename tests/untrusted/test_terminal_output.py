@@ -38,6 +38,7 @@ def test_json_has_no_escapes_and_keeps_its_values(tmp_path, capsys):
     assert json.dumps(text)[1:-1] in json.dumps(json.loads(output))
 
 
+@pytest.mark.integration
 def test_pytest_prints_no_escapes_from_a_topology(project):
     write_topology(project / "topologies/t.yaml", {ESCAPES: 1})
     (project / "pytest.ini").write_text("[pytest]\nfenceline_features = features\nfenceline_topologies = topologies\n")

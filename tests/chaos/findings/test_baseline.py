@@ -199,6 +199,7 @@ def test_a_workers_text_is_quoted_in_the_command_and_escaped_on_the_page(tmp_pat
     assert "<i>" not in Path("report.html").read_text()
 
 
+@pytest.mark.integration
 @pytest.mark.parametrize(
     "options", [[], ["--baseline", "my file.yaml", "-o", "elsewhere"]], ids=["defaults", "options"]
 )
@@ -328,6 +329,7 @@ def test_the_shipped_baseline_fits_real_runs(run, status):
     assert summary.findings and summary.status == status, summary.text
 
 
+@pytest.mark.integration
 @pytest.mark.parametrize(
     "run",
     [
@@ -353,6 +355,7 @@ def test_the_shipped_entries_that_name_a_kind_accept_their_evidence(run):
     assert summary.findings and summary.status == 0, summary.text
 
 
+@pytest.mark.integration
 @pytest.mark.parametrize("run", ["haproxy-keepalived-chaos-everything-cd09ce", "services-3-chaos-everything-b69777"])
 def test_the_shipped_baseline_rejects_what_a_setting_has_fixed(run):
     assert findings.summarize([runs.RUNS / "cases" / f"{run}.json.xz"]).status == 1

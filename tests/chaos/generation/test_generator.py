@@ -41,6 +41,7 @@ print(digest.hexdigest())
 """
 
 
+@pytest.mark.integration
 def test_ten_thousand_seeds_give_the_same_bytes_under_different_hash_seeds():
     processes = [
         subprocess.Popen(
@@ -113,6 +114,7 @@ def test_another_seed_topology_or_profile_gives_another_schedule(web):
     assert len(texts) == 4
 
 
+@pytest.mark.integration
 @pytest.mark.parametrize("topology", TOPOLOGIES)
 def test_generated_schedules_are_valid_and_survive_a_round_trip(topology):
     loaded = load_topology(topology)
@@ -133,6 +135,7 @@ def overlapping_footprints(generator, schedule):
     ]
 
 
+@pytest.mark.integration
 @pytest.mark.parametrize("topology", TOPOLOGIES)
 def test_a_survivable_schedule_never_exempts_a_service(topology):
     """Apply the judge's rule to all overlapping faults, for every node that may legitimately be fenced."""
@@ -156,6 +159,7 @@ def test_a_survivable_schedule_never_exempts_a_service(topology):
     assert action_count > 15
 
 
+@pytest.mark.integration
 def test_a_survivable_schedule_never_takes_both_nodes_down(web):
     """Without the survivability check, the second node would go down while the first still boots."""
     profile = Profile(
@@ -181,6 +185,7 @@ def _clashes(topology, profile) -> int:
     return count
 
 
+@pytest.mark.integration
 def test_the_profile_limits_the_number_of_active_faults(web):
     profile = Profile(
         mode="any", families={"network": 1}, interval=(1, 2), duration=(20, 30), max_active=2, share_during_failover=0
@@ -208,6 +213,7 @@ def test_faults_with_the_same_claim_do_not_overlap(web):
         )
 
 
+@pytest.mark.integration
 def test_maintenance_mode_allows_one_other_fault_at_a_time(web):
     profile = Profile(mode="maintenance", families={"administration": 1, "node": 1}, interval=(1, 3), max_active=4)
     generator = ScheduleGenerator(web, profile)
@@ -251,6 +257,7 @@ def test_an_anchored_action_counts_as_active_throughout(web):
     assert footprint.begin_s == 0 and footprint.overlaps(Footprint(500, 501, 502, ()))
 
 
+@pytest.mark.integration
 def test_numbers_stay_within_their_limits(web):
     for seed in range(60):
         for action in ScheduleGenerator(web, load_profile("everything")).generate(seed, 60).actions:
@@ -279,6 +286,7 @@ def test_the_shipped_profiles_generate_actions_on_different_topologies():
         assert generator.generate(1, 120).actions or generator.generate(2, 120).actions, (topology, profile)
 
 
+@pytest.mark.integration
 def test_a_kernel_service_is_never_stopped_by_a_signal():
     generator = ScheduleGenerator(load_topology("ha-nfs"), load_profile("everything"))
     generated = {action.fault for seed in range(200) for action in generator.generate(seed, 120).actions}

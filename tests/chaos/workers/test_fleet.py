@@ -105,6 +105,7 @@ def workers(scheduler, tmp_path, monkeypatch):
     assert [problem for done in reap() for problem in done.problems] == []
 
 
+@pytest.mark.integration
 def test_no_episode_is_lost_or_counted_twice_when_workers_die(scheduler, workers, tmp_path):
     """Of three workers, one is killed during an episode and one is frozen."""
     script = tmp_path / "script.json"
@@ -178,6 +179,7 @@ def test_a_result_lost_with_its_worker_is_awaited_again(scheduler, tmp_path):
     fleet.close()
 
 
+@pytest.mark.integration
 def test_a_worker_with_different_code_is_refused(scheduler, workers, tmp_path):
     script = tmp_path / "script.json"
     script.write_text("{}")

@@ -19,6 +19,8 @@ pytest.importorskip("distributed", reason="pytest-fenceline[fleet] is not instal
 
 from fenceline.chaos.workers.remote_scenarios import BATCH_SIZE, files_to_send  # noqa: E402
 
+pytestmark = pytest.mark.integration
+
 #: What `fenceline worker` does, on a host that has no guest image.
 _WORKER = """
 import asyncio, sys

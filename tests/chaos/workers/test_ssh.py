@@ -19,6 +19,8 @@ from tests.chaos.workers.ssh_helpers import (
 from tests.clocks import WAIT_TIMEOUT_S, eventually
 from tests.plugin_helpers import CONFTEST, finished, session, started
 
+pytestmark = pytest.mark.integration
+
 
 def test_scenarios_run_remotely_and_are_reported_locally(tmp_path, uri):
     done = session(tmp_path, PASSING_SCRIPT, FAILS, options=("--fenceline-libvirt-uri", uri(), "--fenceline-seed=7"))

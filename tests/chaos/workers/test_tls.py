@@ -18,6 +18,8 @@ from tests.chaos.workers.tls_helpers import running_fleet
 from tests.clocks import WAIT_TIMEOUT_S
 from tests.plugin_helpers import CONFTEST, session
 
+pytestmark = pytest.mark.integration
+
 
 @pytest.fixture(scope="module")
 def certificates(tmp_path_factory):

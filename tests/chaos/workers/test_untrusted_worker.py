@@ -229,6 +229,7 @@ def test_allure_results_arrive_without_active_content(tmp_path):
     assert json.loads(files["c-result.json"])["links"] == [{"url": (tmp_path / "run").as_uri()}]
 
 
+@pytest.mark.integration
 def test_malformed_answers_over_ssh_break_only_their_scenarios(tmp_path, uri):
     address = uri()
     (tmp_path / "runs" / "old").mkdir(parents=True)
@@ -288,6 +289,7 @@ def test_a_worker_gets_no_secrets(tmp_path):
     assert arrived == set(map(Path, [*sent, "copy.xml"]))
 
 
+@pytest.mark.integration
 def test_a_remote_worker_does_not_inherit_trust_options(tmp_path, uri):
     (tmp_path / "pytest.ini").write_text("[pytest]\naddopts = --fenceline-no-sandbox\n")
     check = """

@@ -12,6 +12,8 @@ from fenceline.lab import control
 from tests.cli.commands.cluster_helpers import fake_clusters  # noqa: F401  (a fixture)
 from tests.fakecluster import ROOT
 
+pytestmark = pytest.mark.integration
+
 
 @pytest.fixture(autouse=True)
 def private_state(tmp_path, monkeypatch):

@@ -17,6 +17,8 @@ from fenceline.cli import main
 from fenceline.report import history
 from tests.plugin_helpers import CHECKOUT, CONFTEST
 
+pytestmark = pytest.mark.integration
+
 WORKFLOW = ".github/workflows/fenceline.yml"
 #: These steps need a real host, and the chaos campaign has its own tests.
 SKIPPED = re.compile(r"apt-get|fenceline (image|kernel|doctor|chaos)")

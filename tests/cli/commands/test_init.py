@@ -155,6 +155,7 @@ def test_its_topology_equals_web_iscsi(new_project, monkeypatch, capsys):
     assert topology.model_copy(update={"name": "web-iscsi"}) == load_topology("web-iscsi")
 
 
+@pytest.mark.integration
 def test_its_feature_is_collected_and_run(new_project):
     folder = new_project()
     done = run_pytest(folder, ["--collect-only", "-q"])
@@ -196,6 +197,7 @@ def test_the_commands_of_a_ci_file_are_valid(new_project, service):
     assert any(argument.startswith("--fenceline-seed=$") for argument in nightly)
 
 
+@pytest.mark.integration
 @pytest.mark.parametrize("service", CI)
 def test_the_nightly_pytest_command_runs_as_written(new_project, service):
     folder = new_project("--ci", service)

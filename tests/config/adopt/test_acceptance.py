@@ -52,6 +52,7 @@ def test_expected_outage_is_marked_as_expected(project):
     assert ", as expected" in acceptance.write_report(project, base, expected=1).page.read_text()
 
 
+@pytest.mark.integration
 def test_killing_accept_stops_the_scenarios(project, tmp_path):
     """The scenarios must not keep running after `fenceline acceptance` is killed."""
     scenarios = tmp_path / "python"
@@ -142,6 +143,7 @@ def test_a_failure_has_its_recommended_change_and_the_result_with_it(project, fa
     assert re.search(r"before the change</a></td><td>not survived.*\n.*after the change</a></td><td>survived", page)
 
 
+@pytest.mark.integration
 @in_image
 def test_only_failed_scenarios_are_repeated_and_only_the_copy_is_changed(project, monkeypatch, failed_run):
     base, calls = project / "reports" / "a", []
@@ -204,6 +206,7 @@ def test_simulations_run_in_parallel_one_per_cpu(project, monkeypatch, arguments
     assert passed[1:] == xdist_options
 
 
+@pytest.mark.integration
 def test_adopt_prints_diagnostics_and_the_path_of_adoption_md(tmp_path, monkeypatch, capsys):
     monkeypatch.chdir(tmp_path)
     for name, text in {**CLEAN["pacemaker"], "crm.txt": BANNED}.items():

@@ -68,12 +68,14 @@ def test_each_checker_refuses_a_bad_file(name, text):
     assert refusals(TOOLS, {name: text}).keys() == {name}
 
 
+@pytest.mark.integration
 @in_image
 def test_adopt_refuses_a_cluster_whose_files_a_checker_refuses():
     with pytest.raises(FencelineError, match=r"would not come up(.|\n)*corosync\.conf: "):
         adopt(pacemaker(totem="token: 1"), tools=TOOLS)
 
 
+@pytest.mark.integration
 @in_image
 def test_checkers_accept_the_generated_files_of_keepalived_and_drbd():
     drbd = "primitive d ocf:linbit:drbd params drbd_resource=r0\nms ms-d d meta notify=true\n" + DISK.format(
@@ -310,6 +312,7 @@ def test_the_order_of_a_group_matters_only_for_storage(members, meta, rule, is_r
     assert (rule in rules(cluster(f"{others}group g {members} {meta}"))) == is_reported
 
 
+@pytest.mark.integration
 @in_image
 @pytest.mark.parametrize(
     ("change", "text"),

@@ -167,6 +167,7 @@ def test_a_lookalike_is_not_an_error(name, changes):
     ] == []
 
 
+@pytest.mark.integration
 @pytest.mark.parametrize(
     ("rule", "name", "changes"),
     FIELD_DEFECTS,

@@ -151,6 +151,7 @@ def test_a_fixed_cluster_has_no_diagnostic(name):
     assert [diagnostic.message for diagnostic in diagnose(seed_defect(name, {})[0])] == []
 
 
+@pytest.mark.integration
 @pytest.mark.parametrize(
     ("rule", "number", "changes"),
     SEEDED_DEFECTS,

@@ -34,6 +34,7 @@ def input_files(**files):
     return classify_sources([Source(name.replace("_", "."), text) for name, text in files.items()])
 
 
+@pytest.mark.integration
 @in_image
 @pytest.mark.parametrize("files", [{"crm_txt": CRM, "corosync_conf": COROSYNC}, {"setup_sh": GFS}], ids=["crm", "pcs"])
 def test_tools_and_builtin_parsers_give_the_same_diagnostics(files):
@@ -57,6 +58,7 @@ def test_tools_and_builtin_parsers_give_the_same_diagnostics(files):
     assert results[0] and results[0] == results[1]
 
 
+@pytest.mark.integration
 @in_image
 def test_crmsh_reads_statements_that_the_builtin_parser_does_not():
     text = (
@@ -75,6 +77,7 @@ location night g rule 200: date spec hours=0-5
     assert not [text for _, text in project.dispositions.all("left out")]
 
 
+@pytest.mark.integration
 @in_image
 def test_crmsh_reads_pacemaker_1_properties():
     text = CRM.replace(
@@ -88,6 +91,7 @@ def test_crmsh_reads_pacemaker_1_properties():
     ]
 
 
+@pytest.mark.integration
 @in_image
 def test_rejected_crm_statement_is_reported_and_the_rest_is_read():
     text = CRM + "frobnicate the cluster\ncolocation c inf: g nobody\n"
@@ -103,6 +107,7 @@ def test_rejected_crm_statement_is_reported_and_the_rest_is_read():
     assert len(config.cib.resources) == 4
 
 
+@pytest.mark.integration
 @in_image
 def test_crmsh_warning_is_reported_and_the_resource_is_kept():
     text = CRM.replace("group g", "primitive db ocf:heartbeat:mariadb op monitor interval=20s timeout=30s\ngroup g")
@@ -115,6 +120,7 @@ def test_crmsh_warning_is_reported_and_the_resource_is_kept():
     )
 
 
+@pytest.mark.integration
 @in_image
 def test_outdated_pcs_command_is_reported_and_read():
     config = read_source_config(input_files(setup_sh=GFS + "pcs resource create x ocf:heartbeat:Nosuch op\n"), TOOLS)
@@ -194,6 +200,7 @@ def test_offline_noise_of_crm_verify_is_ignored():
     assert errors == [("crm", "crm_verify: ip: bad value")]
 
 
+@pytest.mark.integration
 @in_image
 def test_crmsh_reads_later_commands_of_a_script():
     """crmsh accepts each option and each resource only once."""

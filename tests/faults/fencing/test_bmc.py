@@ -109,6 +109,7 @@ def silence(shared_bench):
     )
 
 
+@pytest.mark.integration
 @pytest.mark.parametrize("name", NAMES)
 def test_silent_device_confirms_no_other_fault(cluster, name, silence, monkeypatch):
     assert not silence.ok

@@ -152,6 +152,7 @@ def test_names_outside_the_cluster_are_refused(net, name, parameters, message):
         make_fault(name, **parameters).inject(net.cluster)
 
 
+@pytest.mark.integration
 def test_link_flaps_until_healed(net, monkeypatch):
     fault = make_fault("link-flap", node="node1", networks="heartbeat-a", down=0.15, up=0.15)
     with monkeypatch.context() as patch, pytest.raises(FaultError, match="not confirmed"):
@@ -202,6 +203,7 @@ def test_flap_keeps_its_schedule():
     assert seen == [(True, 0.02), (False, 0.54), (True, 1.24), (False, 2.02), (True, 2.44), (False, 2.94)]
 
 
+@pytest.mark.integration
 @pytest.mark.alone
 def test_rate_limit_is_measured(net):
     fault = make_fault("rate-limit", node="node1", network="heartbeat-a", kbit=800)
@@ -218,6 +220,7 @@ def test_rate_limit_is_measured(net):
     fault.confirm_healed(net.cluster)
 
 
+@pytest.mark.integration
 def test_one_kind_is_dropped_and_no_other(net):
     fault = make_fault("packet-kind-drop", network="heartbeat-a", kind="arp")
     with pytest.raises(FaultError, match="still answers ARP"):
@@ -274,6 +277,7 @@ def test_every_frame_counted_as_sent_is_counted_as_received(net):
     assert all(sent <= received for received, sent in counts) and any(sent for _, sent in counts), counts
 
 
+@pytest.mark.integration
 def test_a_frame_that_is_inside_the_switch_when_the_count_ends_is_not_lost(net, tmp_path):
     """Many rules hold each frame up between the two taps, as a host does that takes the CPU away from its guest."""
     fabric, rules = net.cluster.fabric, tmp_path / "rules"
@@ -303,6 +307,7 @@ def test_queued_frames_are_counted_however_long_the_harness_stalls(net, monkeypa
     assert 1 <= sent <= received
 
 
+@pytest.mark.integration
 @pytest.mark.parametrize("percent", [30, 100])
 def test_link_loss_affects_one_direction(net, percent):
     forward = make_fault("link-loss", sender="node1", receiver="node2", networks="heartbeat-a", percent=percent)

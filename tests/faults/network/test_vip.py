@@ -27,6 +27,7 @@ def watched(net):
     loop.stop()
 
 
+@pytest.mark.integration
 def test_foreign_host_claims_the_vip_until_healed(watched, monkeypatch):
     fault = make_fault("vip-stranger", service="webservice")
     with monkeypatch.context() as patch, pytest.raises(FaultError, match="not confirmed"):

@@ -16,6 +16,8 @@ from fenceline.model.declared_daemons import AgentResource
 from tests.checks import free_port
 from tests.clocks import WAIT_TIMEOUT_S, eventually
 
+pytestmark = pytest.mark.integration
+
 # A daemon with a master and a worker, either of which listens. It prints the pids of the master, the worker,
 # and a helper that the worker starts under another name.
 _DAEMON = """\

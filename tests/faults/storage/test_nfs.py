@@ -114,6 +114,7 @@ def test_cluster_without_nfs_refuses_nfs_faults(name):
         make_fault(name).inject(SimpleNamespace(topology=load_topology("web-iscsi")))
 
 
+@pytest.mark.integration
 def test_hang_drops_only_nfs_traffic(net):
     storage = net.cluster.topology.storage.model_copy(
         update={"iscsi": None, "nfs": Nfs(server="san-01", exports=[{"name": "www"}])}

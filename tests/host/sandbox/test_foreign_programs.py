@@ -21,6 +21,8 @@ from fenceline.observe.command import CommandDialogue
 from tests.clocks import WAIT_TIMEOUT_S, eventually
 from tests.host.sandbox.conftest import SECRET
 
+pytestmark = pytest.mark.integration
+
 TOOLS = find_tools()
 needs_tools = pytest.mark.skipif(TOOLS is None, reason="needs the guest image (fenceline image build) and the sandbox")
 needs_root = pytest.mark.skipif(os.geteuid() != 0, reason="needs root")

@@ -18,6 +18,8 @@ from fenceline.provision.cluster import ClusterOptions, ProvisionedCluster
 from tests.fabrics import skip_unless
 from tests.machines.contract_helpers import libvirt_rig, spec  # noqa: F401 - the first is a fixture
 
+pytestmark = pytest.mark.integration
+
 
 @contextlib.contextmanager
 def booted(driver: str, folder: Path) -> Iterator[ProvisionedCluster]:

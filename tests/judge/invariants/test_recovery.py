@@ -400,6 +400,7 @@ def test_only_a_member_on_a_lossy_link_may_lose_quorum_and_stop_its_service(link
     ] is verdict
 
 
+@pytest.mark.integration
 def test_the_wait_before_a_second_move_is_not_the_time_to_move_the_address():
     # The guest arrives on a congested host at 99 s. The cluster decides to move it again only at 130 s.
     outage = judged("kvm-machines-chaos-everything-8ac463").failovers[0].outages[-1]

@@ -120,6 +120,7 @@ SPANS = st.lists(st.tuples(st.integers(100, 2500), st.integers(1, 300)), max_siz
 )
 
 
+@pytest.mark.integration
 @settings(max_examples=25, deadline=None)
 @given(SPANS, SPANS, st.integers(2, 200))
 def test_downtime_is_never_less_than_that_of_either_client(read_spans, write_spans, except_every):

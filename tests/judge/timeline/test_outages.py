@@ -248,6 +248,7 @@ def test_a_gap_of_a_quarter_second_needs_a_request_that_took_too_long():
     assert (len(outages_of(quick)), len(outages_of(slow))) == (0, 1)
 
 
+@pytest.mark.integration
 def test_a_long_log_is_processed_quickly():
     log = base()
     for minute in range(20):
@@ -280,6 +281,7 @@ def test_the_last_reply_may_coincide_with_the_power_cut_of_its_director():
     assert (lost.owner_before, lost.owner_after) == (first, second)
 
 
+@pytest.mark.integration
 def test_hours_of_packet_loss_are_judged_quickly():
     """Each failing request overlaps the replies to thousands of others."""
 

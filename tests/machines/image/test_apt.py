@@ -62,6 +62,7 @@ def suites_for(release: str) -> list[str]:
     return [line.rpartition("/")[2].removesuffix(" main") for line in release_sources(release)]
 
 
+@pytest.mark.integration
 def test_a_vendors_archive_is_not_taken_for_debians(archives, tmp_path):
     vendor = archives.publish("debian", "bookworm", signer="vendor")
     archives.publish("debian", "bookworm-security", signer="vendor")
@@ -73,6 +74,7 @@ def test_a_vendors_archive_is_not_taken_for_debians(archives, tmp_path):
     assert suites_for("bookworm") == ["ubuntu-security-team bookworm"]
 
 
+@pytest.mark.integration
 def test_an_ubuntu_host_uses_debians_default_mirror(archives, tmp_path):
     (tmp_path / "mirrors.txt").write_text(archives.publish("azure", "noble", signer="vendor"))
     archives.configure(*(f"mirror+file:{tmp_path}/mirrors.txt {suite}" for suite in ("noble", "noble-security")))
@@ -88,6 +90,7 @@ def test_a_list_of_debian_mirrors_is_expanded(archives, tmp_path):
     assert suites_for("trixie") == ["near trixie"]
 
 
+@pytest.mark.integration
 def test_a_guest_of_another_release_has_updates_only_if_the_host_has(archives):
     for suite in ("trixie", "trixie-updates", "sid"):
         main = archives.publish("main", suite)
@@ -105,6 +108,7 @@ def test_each_rejected_source_is_named_if_there_is_no_mirror(archives):
         release_sources("bookworm")
 
 
+@pytest.mark.integration
 def test_a_named_mirror_is_the_only_one_and_may_have_its_own_key(archives, monkeypatch, tmp_path):
     archives.publish("default", "bookworm")
     named = archives.publish("named", "bookworm", signer="vendor")

@@ -189,6 +189,7 @@ def test_an_entry_that_is_not_the_named_image_is_not_added(archive, target, caps
     assert files_in(target) == {}
 
 
+@pytest.mark.integration
 def test_a_decompression_bomb_is_refused(archive, target, capsys):
     plant(archive, f"images/{recipe_key()}", "uml/bomb", b"x" * 2**24)
     assert "too large" in refusal(archive, capsys)

@@ -16,6 +16,8 @@ from fenceline.machines.image.debs import LOCAL_VARIABLE, SNAPSHOT_VARIABLE, ava
 from tests.fabrics import skip_unless
 from tests.machines.debian_archive import deb_of
 
+pytestmark = pytest.mark.integration
+
 PACKAGE = "linux_7.2.13-1~bpo13+1"
 PINNED = deb_of(PACKAGE)
 

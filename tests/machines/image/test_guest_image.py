@@ -423,6 +423,7 @@ def test_guest_additions_are_applied_after_the_packages(tmp_path):
     assert rootfs._prepare_inputs(tmp_path / "none", Guest(), read_packages("")) == ("", "")
 
 
+@pytest.mark.integration
 @pytest.mark.skipif(shutil.which("dpkg-deb") is None, reason="needs dpkg-deb")
 def test_compressed_modules_of_a_newer_release_become_plain(tmp_path):
     package = tmp_path / "package"

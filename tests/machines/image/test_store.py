@@ -79,6 +79,7 @@ def test_an_image_pruned_just_before_use_is_one_clear_message(store):
         pass
 
 
+@pytest.mark.integration
 def test_a_builder_and_a_pruner_take_turns(store):
     image = store("old")
     with (image.rootfs.parent.parent / "lock").open("w") as lock:
@@ -93,6 +94,7 @@ def test_a_builder_and_a_pruner_take_turns(store):
     assert not image.rootfs.exists()
 
 
+@pytest.mark.integration
 @pytest.mark.parametrize("dry_run", [True, False])
 def test_the_command_reports_sizes_and_removals(store, capsys, dry_run):
     store(recipe_key())

@@ -21,6 +21,7 @@ def test_kvm_works_as_soon_as_the_kernel_prints():
     assert time.monotonic() - started_at < 300
 
 
+@pytest.mark.integration
 def test_kvm_is_unusable_if_the_kernel_hangs():
     usable, reason = kvm.probe(HANGS, 1.0, Sandbox())
     assert not usable

@@ -114,6 +114,7 @@ def links(fabric) -> dict[str, dict]:
     return {link["ifname"]: link for link in json.loads(fabric.run(["ip", "-j", "-d", "link"]))}
 
 
+@pytest.mark.integration
 def test_the_queues_on_a_cable_are_reported(fabric):
     assert fabric.has_device(fabric.tap("rs-01", "service")) and not fabric.has_device("t99n99")
     assert "tbf" not in fabric.queues("rs-01", "service")
@@ -283,6 +284,7 @@ def test_creating_it_without_root_is_a_clear_error(tmp_path, topology, monkeypat
     journal.close(remove=True)
 
 
+@pytest.mark.integration
 def test_a_cable_that_is_cut_carries_nothing_in_either_direction(fabric):
     assert can_reach(fabric, "heartbeat", "rs-01", "rs-02")
     fabric.set_link("rs-01", "heartbeat", up=False)
@@ -306,6 +308,7 @@ def test_networks_do_not_leak_into_each_other(fabric):
         assert not receives_frame(receiver_tap, to_bytes(fabric.mac("rs-01", "heartbeat")), 0.2)
 
 
+@pytest.mark.integration
 def test_answers_arp(fabric):
     assert not fabric.answers_arp("rs-01", "heartbeat", 0.15)
     with answering(fabric, "rs-01", "heartbeat"):
@@ -376,6 +379,7 @@ def test_packet_drop_works_on_a_real_fabric(cluster, percent):
     assert fabric.link_is_up("rs-01", "heartbeat")  # the table of the cables is still there
 
 
+@pytest.mark.integration
 def test_packet_drop_does_not_spare_the_probing_client(cluster):
     fault = make_fault("packet-drop", network="service", percent=30)
     with answering(cluster.fabric, "rs-01", "service"):

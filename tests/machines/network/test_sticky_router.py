@@ -74,6 +74,7 @@ def send_until(sender, cards, done, interval_s=0.02) -> bool:
     return False
 
 
+@pytest.mark.integration
 def test_the_entry_changes_only_with_an_announcement(rig):
     router, sender, cards = rig
     cards[A].owns = True

@@ -43,7 +43,7 @@ def test_a_kernel_that_boots_is_accepted(tmp_path, behaviour, seccomp):
 @pytest.mark.parametrize(
     ("changes", "words"),
     [
-        ({"behaviour": PANICS}, "does not boot within"),
+        ({"behaviour": PANICS}, "does not boot: Linux version"),
         ({"modules": MODULES[:-1]}, f"has no {MODULES[-1]}"),
         ({"config": ""}, "no vector network cards"),
     ],
@@ -72,6 +72,7 @@ def fetch_kernel(archives, tmp_path, monkeypatch):
     return fetch
 
 
+@pytest.mark.integration
 @pytest.mark.parametrize(
     ("versions", "libc", "expected"),
     [
@@ -86,6 +87,7 @@ def test_the_pinned_kernel_is_preferred_and_a_substitute_is_named(fetch_kernel, 
     assert (f"{expected}, not the pinned 7.2um1" in capsys.readouterr().out) == (expected != "7.2um1")
 
 
+@pytest.mark.integration
 def test_all_reasons_are_reported_if_no_kernel_works(fetch_kernel):
     with pytest.raises(UmlKernelError, match="7.2um1: no intact copy.*7.5um1: .*does not boot.*FENCELINE_PACKAGES"):
         fetch_kernel("7.5um1")

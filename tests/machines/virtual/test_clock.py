@@ -182,6 +182,7 @@ def interrupt_a_wait(point: int, outcomes: list[str]) -> None:
     clock.end()
 
 
+@pytest.mark.integration
 def test_ctrl_c_at_any_point_of_a_wait_lets_the_teardown_run():
     for point in range(1, 100):
         outcomes = []

@@ -26,6 +26,7 @@ from fenceline.machines.virtual.seeded_random import kernel_seed, seeded_library
 from fenceline.machines.virtual.work_costs import PROFILES, WorkCosts
 
 pytestmark = [
+    pytest.mark.integration,
     pytest.mark.slow,
     pytest.mark.skipif(
         find_kernel() is None or find_image() is None, reason="needs the image and the virtual machines' kernel"

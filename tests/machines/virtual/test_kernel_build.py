@@ -141,6 +141,7 @@ def publish(archives, recipe, monkeypatch):
     return lambda versions: archives.publish("default", "stable-backports", *map(package, versions.split()))
 
 
+@pytest.mark.integration
 @pytest.mark.parametrize(
     ("versions", "selected", "expected"),
     [
@@ -162,6 +163,7 @@ def test_the_pinned_source_is_preferred_and_a_substitute_is_named(
         assert ("seeds may replay differently" in capsys.readouterr().out) == (expected != "7.2.13-1")
 
 
+@pytest.mark.integration
 def test_an_unsupported_series_is_never_built(publish, monkeypatch):
     publish("7.4.1-1")
     with pytest.raises(KernelBuildError, match="no intact copy of linux-source-7.2.*7.3.*FENCELINE_PACKAGES"):
@@ -195,6 +197,7 @@ def test_a_changed_patch_touches_only_its_files_in_the_kept_tree(publish, recipe
     assert (tree / "f").read_text() == "old\n" and not (tree / "new/g").exists()
 
 
+@pytest.mark.integration
 def test_a_maintainer_learns_whether_the_patches_apply_to_a_series(publish):
     publish("7.4.1-1 7.5.99-1")
     assert repr(deb_of("linux-source-7.4_7.4.1-1")) in kernel_build.check_series("7.4", print)
@@ -223,6 +226,7 @@ def test_path_without_a_kernel_says_how_to_build_one():
         host.kernel_path(None)
 
 
+@pytest.mark.integration
 def test_the_command_prints_the_key():
     result = subprocess.run([sys.executable, "-m", "fenceline.cli", "kernel", "key"], capture_output=True, text=True)
     assert result.stdout.strip() == kernel_build.recipe_key(), result.stderr

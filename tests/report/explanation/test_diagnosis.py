@@ -21,6 +21,7 @@ from tests.report.explanation.account_helpers import double_mount, saved
 CASES = yaml.safe_load((DATA / "causes.yaml").read_text())
 
 
+@pytest.mark.integration
 @pytest.mark.parametrize(
     "name",
     [
