@@ -38,6 +38,7 @@ def main() -> None:
         run.mkdir(parents=True)
         (run / SCHEDULE_FILE).write_text(dump_schedule(schedule))
         (run / "events.jsonl").write_text("x" * 5000)
+        (run / "run.json").write_text("{}")
         (run / "timeline.svg").write_text('<svg><g id="a"/></svg>')
         if behaviour == "fill":
             fill(folder.parents[2])

@@ -25,7 +25,8 @@ def run_folder(tmp_path: Path) -> Path:
     (folder / "topology.yaml").write_text(dump_topology(sample.web_iscsi()))
     (folder / "verdict.json").write_text(judgement_to_json(sample.passed()))
     (folder / "consoles" / "rs-01.log").write_text("boot\n")
-    (folder / "consoles" / "gone.log").symlink_to(tmp_path / "nowhere")
+    (folder / "logs" / "rs-01" / "console.txt").write_text("boot\n")
+    (folder / "logs" / "rs-01" / "settings.txt").write_text("private\n")
     (folder / "logs" / "rs-01" / "pacemaker.log").write_text("fence\n")
     return folder
 
@@ -64,8 +65,8 @@ def test_a_run_is_attached_with_picture_tables_and_data(run, run_folder, monkeyp
 def test_consoles_and_logs_are_attached_unless_the_run_passed(run, run_folder, monkeypatch):
     monkeypatch.setenv("RUN", str(run_folder))
     files = attached(run(JUDGED.format("FAIL", "AssertionError")))
-    assert files["consoles/rs-01.log"] == b"boot\n" and files["logs/rs-01/pacemaker.log"] == b"fence\n"
-    assert "consoles/gone.log" not in files
+    assert files["logs/rs-01/console.txt"] == b"boot\n" and files["logs/rs-01/pacemaker.log"] == b"fence\n"
+    assert not {"consoles/rs-01.log", "logs/rs-01/settings.txt"} & set(files)
 
 
 @pytest.mark.integration
@@ -113,8 +114,8 @@ def test_only_the_tail_of_a_huge_console_is_attached(tmp_path, seen):
 def test_attachments_stay_within_the_size_budget(run_folder, seen, size):
     """240 scenarios share one page, so each must stay within its budget however large the run is."""
     for name in (
-        "consoles/rs-01.log",
-        "consoles/rs-02.log",
+        "logs/rs-01/console.txt",
+        "logs/rs-01/missing.txt",
         "logs/rs-01/pacemaker.log",
         "logs/rs-01/corosync.log",
         "logs/rs-01/journal.txt",
@@ -136,7 +137,7 @@ def test_attachments_stay_within_the_size_budget(run_folder, seen, size):
 
 def test_small_files_are_attached_completely(run_folder, seen):
     attachments.attach_run_files(run_folder, failed())
-    assert seen["consoles/rs-01.log"] == b"boot\n" and not [name for name in seen if "(end)" in name]
+    assert seen["logs/rs-01/console.txt"] == b"boot\n" and not [name for name in seen if "(end)" in name]
     (run_folder / "report.html").write_text("<p>")
     attachments.attach_run_files(run_folder, failed())
     assert seen["link"].decode().endswith("/run/report.html")
