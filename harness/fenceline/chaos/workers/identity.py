@@ -6,7 +6,7 @@ A worker is another process or host to which episodes and scenarios are sent to 
 from __future__ import annotations
 
 from fenceline.core.code_hash import code_key
-from fenceline.machines.image.guest_image import find_any_image, recipe_key
+from fenceline.machines.image.guest_image import find_image, recipe_key
 
 #: Begins the keys of an identity that have the version of a guest package.
 PACKAGE = "package "
@@ -15,7 +15,7 @@ _MAX_NAMED_PACKAGES = 10
 
 def identity() -> dict[str, str]:
     """Return the hashes of Fenceline's code and of the guest image's recipe, and the image's package versions."""
-    image = find_any_image()
+    image = find_image(groups=())
     packages = {PACKAGE + name: version for name, version in image.versions().items()} if image else {}
     return {"code": code_key(), "guest image": recipe_key()} | packages
 

@@ -172,8 +172,9 @@ def find_image(guest: Guest = DEFAULT_GUEST, groups: Collection[str] | None = No
 
 
 def find_any_image() -> GuestImage | None:
-    """Return a cached image without additions, or None. It suits a caller that needs only the kernels."""
-    return find_image(DEFAULT_GUEST, ())
+    """Return a cached image, if possible one without additions, or None. It suits a caller that needs the kernels."""
+    others = map(load_image, sorted((cache_dir() / "images").glob("[0-9a-f]" * 16)))
+    return find_image(DEFAULT_GUEST, ()) or next(filter(None, others), None)
 
 
 def required_key(guest: Guest, groups: Collection[str] | None) -> str:
