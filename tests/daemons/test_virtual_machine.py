@@ -54,7 +54,7 @@ def running(folder, port, *qemu_options):
             "-netdev",
             f"user,id=n,hostfwd=tcp:127.0.0.1:{port}-:80",
             "-device",
-            "virtio-net-pci,netdev=n,romfile=",
+            "virtio-net-pci,netdev=n,romfile=,rx_queue_size=1024",  # the size that Debian 13's QEMU reports
             "-drive",
             disks[0],
             "-drive",

@@ -11,7 +11,7 @@ static inline u32 in32(u16 port) { u32 value; asm volatile("inl %1, %0" : "=a"(v
 /* The registers of a legacy virtio device, as offsets from its I/O port. */
 enum { HOST_FEATURES = 0, GUEST_FEATURES = 4, QUEUE_PAGE = 8, QUEUE_SIZE = 12, QUEUE_SELECT = 14, QUEUE_NOTIFY = 16,
        STATUS = 18, INTERRUPT = 19, DEVICE_CONFIG = 20 };
-enum { MAX_DEVICES = 4, QUEUE_BYTES = 3 * 4096 };  /* enough for the largest queue, with 256 entries */
+enum { MAX_DEVICES = 4, QUEUE_BYTES = 8 * 4096 };  /* enough for the largest queue of QEMU, with 1024 entries */
 
 static struct device devices[MAX_DEVICES];
 static u8 rings[MAX_DEVICES][2][QUEUE_BYTES] __attribute__((aligned(4096)));
