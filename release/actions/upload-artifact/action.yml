@@ -15,4 +15,4 @@ runs:
         mkdir "/store/artifact-$GITHUB_RUN_ID"
         node -e 'require("/tmp/glob/node_modules/@actions/glob").create(process.env.PATHS, {matchDirectories: false})
           .then(globber => globber.glob()).then(files => files.forEach(file => console.log(path.relative(".", file))))' |
-          xargs -d '\n' cp --parents -t "/store/artifact-$GITHUB_RUN_ID"
+          grep -v ^::debug | xargs -d '\n' cp --parents -t "/store/artifact-$GITHUB_RUN_ID"

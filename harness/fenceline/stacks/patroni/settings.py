@@ -37,7 +37,7 @@ class PatroniSettings(ReplicatingStackModel):
         ),
     )
     membership: ClassVar[Path] = Path(__file__).with_name("membership.py")
-    packages: ClassVar[frozenset[str]] = frozenset({"patroni", "etcd-server"})
+    packages: ClassVar[frozenset[str]] = frozenset({"patroni", "etcd-server", "python3-etcd"})
 
     kind: Literal["patroni"]
     ttl: Duration = Field(20.0, ge=5, description="lifetime of the leader key")
