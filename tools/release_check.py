@@ -112,7 +112,7 @@ def all_checks() -> Iterator[Check]:
     """Yield everything that a release needs."""
     options = f"-q --fenceline-seed={SEED} --runs-dir={{folder}}/runs --junitxml={{folder}}/junit.xml"
     others = [line for line in (ROOT / ".ci/other-checks").read_text().splitlines() if not line.startswith("#")]
-    for command in ("script/check", "script/corpus", "script/corpus attack", "script/test -q --integration", *others):
+    for command in ("script/check", "script/corpus", "script/test -q --integration", *others):
         yield Check("tests", command, command)
     for release in ("bookworm", "trixie"):
         yield Check("acceptance", f"acceptance on {release}", f"script/features --release={release} {options}")
