@@ -9,7 +9,7 @@ import sys
 
 import pytest
 
-from fenceline.cli.commands.host import image_prune
+from fenceline.cli import main
 from fenceline.machines.image.guest_image import GuestImage, ImageError, recipe_key
 from fenceline.machines.image.store import is_in_use, list_images, prune, using_image
 from fenceline.model.guest import Guest
@@ -100,7 +100,7 @@ def test_the_command_reports_sizes_and_removals(store, capsys, dry_run):
     store(recipe_key())
     store(recipe_key(Guest(packages=("snmp",))))
     image = store("0123456789abcdef")
-    assert image_prune(type("Args", (), {"dry_run": dry_run, "json": False})) == 0
+    assert main(["image", "prune", *["--dry-run"] * dry_run]) == 0
     output = capsys.readouterr().out
     assert (
         output.count("wanted here") == 2
@@ -108,3 +108,10 @@ def test_the_command_reports_sizes_and_removals(store, capsys, dry_run):
         and ("  removed" in output) is not dry_run
     )
     assert ("would free: " in output) is dry_run and image.rootfs.exists() is dry_run
+
+
+@pytest.mark.integration
+def test_the_command_keeps_the_images_of_the_release_that_it_is_given(store):
+    image = store(recipe_key(Guest(release="sid")))
+    assert main(["image", "prune", "--release", "sid"]) == 0 and image.rootfs.exists()
+    assert main(["image", "prune"]) == 0 and not image.rootfs.exists()
