@@ -306,6 +306,17 @@ def test_unknown_network_is_refused(cluster):
 # -- inside the guest ----------------------------------------------------------------------------------------------
 
 
+def test_overload_is_confirmed_if_the_load_starts_slowly(cluster):
+    fault, since = inject(cluster, "cpu-overload", node=NODE, seconds=60)
+
+    def tick_for_two_seconds():
+        if cluster.clock.now_ns() < since + 2e9:
+            cluster.log.record("guest", NODE, "tick", {})
+
+    with cluster.clock.every(0.25, tick_for_two_seconds):
+        fault.confirm(cluster, since)
+
+
 def test_overload_is_confirmed_by_a_silent_running_machine(cluster):
     fault, since = inject(cluster, "cpu-overload", node=NODE, seconds=5)
     (command,) = cluster.sessions[NODE].commands

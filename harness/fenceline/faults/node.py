@@ -9,6 +9,7 @@ import math
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any, ClassVar
 
+from fenceline.core.clock import SECOND
 from fenceline.core.errors import FaultError, Timeout
 from fenceline.faults.base import Fault, OnNode, is_event, wait_for_event
 from fenceline.faults.claims import Claim, guest_claim, power_claim
@@ -26,14 +27,15 @@ SILENCE_S = 1.0  # this much silence of the agent proves that the guest is not r
 AWAIT_SETUP = "timeout 20 sh -c 'while systemctl list-jobs --no-legend | grep -q fenceline; do sleep 0.5; done'"
 
 
-def confirm_silent(cluster: ClusterHandle, node: str, seconds: float = SILENCE_S) -> None:
+def confirm_silent(cluster: ClusterHandle, node: str, seconds: float = SILENCE_S, within: float = 0.75) -> None:
     """Wait until a node's agent has sent no tick for ``seconds``.
 
     Raises:
-        FaultError: If the agent is still ticking after three tries.
+        FaultError: If the agent is still ticking after ``within`` seconds.
     """
     since_ns = cluster.clock.now_ns()
-    for _ in range(3):
+    deadline_ns = since_ns + within * SECOND
+    while since_ns <= deadline_ns:
         try:
             tick, _ = cluster.log.wait_for(is_event(Tick, node), seconds, f"a tick of {node}", since_ns)
         except Timeout:

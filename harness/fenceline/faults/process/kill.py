@@ -41,8 +41,8 @@ class CpuOverload(Load):
     heartbeats.
 
     The load runs at SCHED_FIFO 99, which Corosync's SCHED_RR 99 cannot preempt, and the kernel's 5 % reserve for other
-    tasks is disabled. It must end by itself, because no command can reach the node meanwhile. For a load of ordinary
-    priority, use ``cpu-load``.
+    tasks is disabled. (Since Linux 6.12, ordinary tasks still get 50 ms each second, but Corosync does not.) It must
+    end by itself, because commands hardly reach the node meanwhile. For a load of ordinary priority, use ``cpu-load``.
     """
 
     seconds: Annotated[float, Seconds(1, 600), "duration of the load"] = 20.0

@@ -171,8 +171,9 @@ class _Cpu(MachineFault):
         )
 
     def confirm(self, cluster: ClusterHandle, since_ns: int) -> dict[str, Any]:
-        # Fenceline's agent in the guest sends regular "ticks", which stop when it gets no CPU time.
-        confirm_silent(cluster, self.node, 0.8)
+        # Fenceline's agent in the guest sends regular "ticks", which stop when it gets no CPU time. Since Linux
+        # 6.12 it still runs once a second. stress-ng may need a second or two to load its libraries.
+        confirm_silent(cluster, self.node, 0.8, within=5)
         if cluster.machine(self.node).power() is Power.PAUSED:
             raise FaultError(f"not confirmed: {self.node} is paused, not overloaded")
         return {"agent": "not scheduled for 0.8 s"}
