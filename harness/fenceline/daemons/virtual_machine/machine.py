@@ -68,6 +68,8 @@ ip link add $card address $mac type bridge forward_delay 0
 ip link set $card-port master $card up; ip link set $card up; ip addr add $own brd + dev $card
 fi
 sed -i "s/@device@/$card/" {path}"""
+#: With the capability that this deletes, libvirt queries each of some 400 CPU features separately. QEMU reads QMP one
+#: byte at a time, and system calls are slow in User-Mode Linux, so that took 33 s of each start on Debian 13.
 _DOMAIN = """\
 <domain type='qemu' xmlns:qemu='http://libvirt.org/schemas/domain/qemu/1.0'>
   <name>{name}</name>
@@ -95,6 +97,7 @@ _DOMAIN = """\
   <qemu:commandline>
     <qemu:arg value='-qmp'/><qemu:arg value='unix:{folder}/{name},server=on,wait=off'/>
   </qemu:commandline>
+  <qemu:capabilities><qemu:del capability='cpu-unavailable-features'/></qemu:capabilities>
 </domain>
 """
 
