@@ -1,4 +1,4 @@
-"""The scenarios that CI runs in virtual time cover every stack, kind of storage and family of faults."""
+"""The scenarios of the tour cover every stack, kind of storage and family of faults."""
 
 from __future__ import annotations
 

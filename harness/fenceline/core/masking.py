@@ -205,7 +205,7 @@ _SECRET_LINE = re.compile(
 _SUBSTITUTE = re.compile(r"msk[0-9a-f]{5}(?:x[0-9a-f]{5})?")
 #: VRRP compares only this many characters of a password (RFC 2338, 5.3.6.2).
 _VRRP_LENGTH = 8
-#: A shorter piece of an abbreviated secret cannot be told from ordinary text.
+#: A shorter piece of an abbreviated secret cannot be distinguished from ordinary text.
 _MIN_REMAINS = 4
 
 

@@ -14,12 +14,13 @@ from fenceline.report.tables import violations
 _SCHEDULE_FILE = "schedule.yaml"
 
 
-def pytest_options(facts: dict[str, Any]) -> list[str]:
-    """Return the options with which pytest repeats the scenario of a run. ``facts`` is its run.json."""
+def pytest_options(facts: dict[str, Any], release: str) -> list[str]:
+    """Return the options with which pytest repeats a run's scenario, from its run.json and its Debian release."""
     repetition = facts.get("repetition", 1)
     options = [
         f"--fenceline-driver={facts.get('driver_used') or facts.get('driver')}",
         f"--fenceline-seed={(facts.get('seed') or 0) - repetition + 1}",
+        f"--fenceline-release={release}",
     ]
     # A repeated test has the repetition's number at the end of its id: test_x[2] or test_x[web-2].
     if re.search(rf"[\[-]{repetition}\]$", facts.get("origin", "")):
@@ -43,7 +44,7 @@ def next_commands(run: RunRecord) -> dict[str, str]:
     if (run.folder / _SCHEDULE_FILE).is_file():
         commands["rerun"] = ["fenceline", "chaos", "replay", f"{folder}/{_SCHEDULE_FILE}"]
     elif re.match(r"[^-].*\.(feature|py)::", facts.get("origin", "")):
-        commands["rerun"] = ["pytest", facts["origin"], *pytest_options(facts)]
+        commands["rerun"] = ["pytest", facts["origin"], *pytest_options(facts, run.history.topology.guest.release)]
     if "trace_hash" in facts and not facts.get("reused"):  # only a run in virtual time has the hash of its trace
         commands["replay"] = ["fenceline", "replay", folder, "--until", f"{at_ns / 1e9:.3f}s"]
     commands["logs"] = ["fenceline", "logs", folder, "--around", f"{run.seconds(at_ns):.1f}s"]
