@@ -1056,3 +1056,17 @@ def test_replication_lag_justifies_a_failover_if_it_hides_the_primary_from_a_maj
         log.fault(5 * number, "replication-lag", node, id=number, healed=healed, impact=impact)
     impact = causes_of(History(log.end(20).events, log.topology)).impact_at(ns(15))
     assert affects_service(log.topology, service, primary, impact) is is_cause
+
+
+@pytest.mark.xfail(strict=True, reason="only Pacemaker's monitors are known to time out on an overloaded host")
+def test_a_failback_that_a_starved_track_script_undoes_is_undecided():
+    log = vrrp(directors(failback=True).fault(5, "power-off", "lb1", impact=Impact(lost=frozenset({"lb1"}))), 6, "lb2")
+    log.power(5.1, "lb1", "off").power(10, "lb1", "on").quorum(19, "lb1", True, "lb1")
+    vrrp(vrrp(log, 20, "lb2", False), 20.1, "lb1")
+    log.add(21, "log", "lb1", "check.failed", check="web", program="keepalived", line="VRRP_Script(web) timed_out")
+    vrrp(vrrp(log, 21, "lb1", False), 21.1, "lb2")
+    for t in range(11, 25):
+        log.add(t, "host", None, "host.waited", period_s=1.0, waits_s={"lb1": 1.0})
+        for quarter in range(4):
+            log.add(t + quarter / 4, "guest", "lb1", "tick")
+    assert end_and_check(log).verdict is Verdict.UNKNOWN
