@@ -14,6 +14,8 @@ from collections.abc import Callable, Collection, Iterable, Iterator
 from contextlib import contextmanager
 from datetime import datetime
 from pathlib import PurePosixPath
+from typing import Any
+from urllib.parse import quote_plus
 
 from fenceline.core.errors import FencelineError
 from fenceline.core.terminal import printable
@@ -252,10 +254,16 @@ def masked_errors() -> Iterator[None]:
 
 
 def mask_error(error: BaseException, mask_text: Callable[[str], str]) -> None:
-    """Apply ``mask_text`` to the message of ``error``."""
-    error.args = tuple(mask_text(argument) if isinstance(argument, str) else argument for argument in error.args)
-    if isinstance(error, FencelineError):
-        error.message, error.detail = mask_text(error.message), mask_text(error.detail)
+    """Apply ``mask_text`` to the arguments and attributes of ``error``, from which its message is made."""
+    error.args = mask_value(error.args, mask_text)
+    vars(error).update({name: mask_value(value, mask_text) for name, value in vars(error).items()})
+
+
+def mask_value(value: Any, mask_text: Callable[[str], str]) -> Any:
+    """Return ``value`` with ``mask_text`` applied to it if it is a string, or to the strings in a list or tuple."""
+    if type(value) in (list, tuple):
+        return type(value)(mask_value(item, mask_text) for item in value)
+    return mask_text(value) if type(value) is str else value
 
 
 class Secrets:
@@ -378,7 +386,7 @@ class KnownSecrets:
     def mask(self, text: str) -> str:
         """Return ``text`` without these secrets, and without those that ``mask`` recognises."""
         spans = [match.span() for match in self._pattern.finditer(text)]
-        for gap in re.finditer(r"\.\.\.", text):  # pytest abbreviates a long value, perhaps in the middle of a secret
+        for gap in re.finditer(r" ?\[?\.\.\.\]?", text):  # pytest and textwrap may cut a text within a secret
             spans += self._remains_around(text, *gap.span())
         return mask(_replace(text, dict.fromkeys(spans, "...")))
 
@@ -388,14 +396,17 @@ class KnownSecrets:
                 if text.endswith(value[:length], 0, start):
                     yield start - length, end
                 if text.startswith(value[-length:], end):
-                    yield start, end + length
+                    yield start + (text[start] == " "), end + length
 
 
 def _in_any_spelling(match: re.Match[str]) -> str:
-    """Return a pattern for one character as it is, or as Python, JSON, /dev/kmsg, a URL or XML escapes it."""
-    in_bytes = "".join(rf"(?:\\{{1,2}}x|%){byte:02x}" for byte in match[0].encode(errors="replace"))
-    spellings = dict.fromkeys((json.dumps(match[0])[1:-1], "\\" + match[0], match[0]))
-    return rf"(?:(?i:{in_bytes})|&#?\w{{2,6}};|{'|'.join(map(re.escape, spellings))})"
+    """Return a pattern for one special character, as it is or by its code, under any layers of quoting."""
+    char = match[0]
+    in_bytes = "".join(rf"(?:\\{{1,8}}x|%(?:25)?){byte:02x}" for byte in char.encode(errors="replace"))
+    spellings = dict.fromkeys((json.dumps(char)[1:-1], char, quote_plus(char, errors="replace")))
+    # A shell and SQL escape a quote with more quotes. One before the secret belongs to the text around it.
+    quoting = r"""[\\'"]""" if char in "'\"" and match.start() else r"\\"
+    return rf"(?:(?i:{in_bytes})|&#?\w{{2,6}};|{quoting}{{0,8}}?(?:{'|'.join(map(re.escape, spellings))}))"
 
 
 def with_throwaway_keys(texts: dict[str, str]) -> dict[str, str]:

@@ -14,6 +14,7 @@ from typing import Any, Protocol
 
 from fenceline.core.clock import HOST_CLOCK, Clock
 from fenceline.core.errors import Timeout
+from fenceline.core.masking import mask_value
 from fenceline.core.wait import Deadline
 from fenceline.model.event import NOW, E, Event, HarnessFailure, LoggedLine
 from fenceline.observe.log_file import LogFile
@@ -114,13 +115,7 @@ class EventLog:
     def _masked(self, event: Event) -> Event:
         if self.mask is unmasked or not (fields := _MESSAGE_FIELDS.intersection(event.data)):
             return event
-
-        def masked(value: Any) -> Any:
-            if isinstance(value, list | tuple):
-                return list(map(masked, value))
-            return self.mask(value) if isinstance(value, str) else value
-
-        data = event.data | {name: masked(event.data[name]) for name in fields}
+        data = event.data | {name: mask_value(event.data[name], self.mask) for name in fields}
         return Event(event.t_ns, event.source, event.node, event.kind, data, event.late_ns)
 
     def _events_to_store(self, event: Event) -> Iterable[Event]:

@@ -69,10 +69,11 @@ def _decrypted(provision: Provision, ciphertexts: Iterable[bytes], scratch: Path
 
 
 def _values_in(text: str) -> Iterator[str]:
-    """Yield ``text``, the secrets that it names, and its values without their keys if it is YAML."""
+    """Yield ``text``, the secrets that it names, and its values without their keys: YAML, JSON or NAME=value."""
     yield from (text, *Secrets([("vault", text)]).values)
+    yield from (value.strip("'\"") for value in re.findall(r"(?m)^(?:export )?[\w.-]+ ?= ?(.*\S)", text))
     with contextlib.suppress(yaml.YAMLError):
-        for before, token in pairwise(yaml.scan(text)):
+        for before, token in pairwise(yaml.scan(re.sub(r"(?m)^\t+", "", text))):
             if isinstance(token, yaml.ScalarToken) and not isinstance(before, yaml.KeyToken):
                 yield token.value
 
