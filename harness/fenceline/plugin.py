@@ -94,6 +94,7 @@ _MARKERS = (
 
 _MARKER_OPTIONS = "service", "changes", "repeat", "gates"
 _HAS_SCENARIOS = "fenceline_has_scenarios"  # the channel on which an xdist worker tells its controller so
+_KNOWN_DEFECT = "taken for a known defect"
 _ID_SUFFIX = "fenceline_id_suffix"
 _SWEEP_POINTS = "fenceline_sweep_points"  # the report's attribute that brings _POINTS back from a forked process
 _CONTEXT: pytest.StashKey[ScenarioContext] = pytest.StashKey()
@@ -305,7 +306,7 @@ def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item
     driver = option(config, "driver")
     for item in scenarios:
         if item.get_closest_marker("known_defect"):
-            item.add_marker(pytest.mark.xfail(reason="a known defect", raises=InvariantViolated, strict=False))
+            item.add_marker(pytest.mark.xfail(reason=_KNOWN_DEFECT, raises=InvariantViolated, strict=False))
         for needed in DRIVERS:
             if item.get_closest_marker(needed):
                 chosen = resolve_driver_name(driver, option(config, "libvirt-uri"))
@@ -679,9 +680,12 @@ def pytest_runtest_makereport(
         context.record_error(call.excinfo.value)
     if call.when == "call" and _POINTS in item.stash and _POINT not in item.stash:
         setattr(report, _SWEEP_POINTS, item.stash[_POINTS])
+    if context and context.run.judgement and call.excinfo and getattr(report, "wasxfail", "") == _KNOWN_DEFECT:
+        report.wasxfail += f": {context.run.judgement.reason}"  # so that a reader can notice another defect
+        context.pool.progress.notice(report.wasxfail)
     if report.failed and call.when == "call" and call.excinfo:
         show_failure_text(item, report, call.excinfo.value)
-    if context and report.failed and (masked := context.run.log.mask(report.longreprtext)) != report.longreprtext:
+    if context and has_failed and (masked := context.run.log.mask(report.longreprtext)) != report.longreprtext:
         report.longrepr = masked  # a traceback shows the values of arguments
     if report.failed and call.excinfo and is_scenario(item) and _hit_full_disk(item, call.excinfo.value):
         report.longrepr = f"BROKEN: {DiskFullError(_runs_dir(item.config))}"

@@ -29,6 +29,7 @@ fenceline.scenario.run.judge = fenceline.scenario.ending.judge = judge_steps
 CASES = {
     "passes": ("assert fenceline.node('the standby') in fenceline.members", "PASS"),
     "asserts": ("assert fenceline.service == 'other'", "FAIL"),
+    "asserts_in_a_helper": ("check(False)", "FAIL"),
     "fails": ("pytest.fail('no')", "FAIL"),
     "asserts_in_a_library": ("unittest.TestCase().assertEqual(1, 2)", "FAIL"),
     "asserts_in_a_callback": ("fenceline.expect_condition(lambda: check(False), 'x', within_s=1)", "FAIL"),
@@ -161,6 +162,29 @@ def test_pytest_fails_all_but_the_passes_and_the_skip(cases):
         outcome = {"PASS": "passed", "UNKNOWN": "skipped"}.get(VERDICTS[name], "failed")
         assert cases.phase(name)["outcome"] == outcome, name
     assert re.search(r'"test_own.py:\d+" failed at .*\'web\' == \'other\'', cases.output)
+
+
+def test_a_failure_in_a_helper_names_its_caller(cases):
+    """Retention would otherwise take all failures of that helper for one."""
+    assert re.search(r'"test_own.py:\d+ > test_own.py:\d+" failed', cases.output)
+
+
+def test_the_traceback_of_an_expected_failure_is_masked(tmp_path):
+    code = """
+        import pytest
+
+        def check(value):
+            raise AssertionError
+
+        @pytest.mark.fenceline("web-iscsi")
+        @pytest.mark.xfail
+        def test_x(fenceline):
+            fenceline._context.run.log.mask = lambda text: text.replace("marker".upper(), "...")
+            check("marker".upper())
+    """
+    run(tmp_path, code, f"--alluredir={tmp_path / 'allure'}")
+    (result,) = (path.read_text() for path in tmp_path.glob("allure/*-result.json"))
+    assert "value = '...'" in result and "MARKER" not in result
 
 
 def test_allure_shows_the_calls_as_steps(cases):

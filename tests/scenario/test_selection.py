@@ -20,6 +20,11 @@ def feature(**tags: str) -> str:
     return "Feature: F\n" + "".join(f"{tag}\nScenario: {title}\n{given}\n" for title, tag in tags.items())
 
 
+def collect(project, arguments: str) -> str:
+    command = [sys.executable, "-m", "pytest", "--collect-only", "-q", *arguments.split()]
+    return subprocess.run(command, cwd=project, capture_output=True, text=True, timeout=600).stdout
+
+
 @pytest.mark.parametrize(
     ("arguments", "expected"),
     [
@@ -36,6 +41,7 @@ def feature(**tags: str) -> str:
         ("--fenceline-all --repeat=2 --fenceline-shard=3/3", "ccdd"),
         ("features/part --repeat=2 --time-budget=1h", "cdcd"),
         ("--fenceline-shard=0/3", ""),
+        ("--fenceline-shard=1/1 --lf", ""),
     ],
 )
 def test_which_scenarios_are_collected(tmp_path, arguments, expected):
@@ -43,10 +49,9 @@ def test_which_scenarios_are_collected(tmp_path, arguments, expected):
     (tmp_path / "features/part").mkdir(parents=True)
     (tmp_path / "features/one.feature").write_text(feature(a="@acceptance", b="@other"))
     (tmp_path / "features/part/two.feature").write_text(feature(c="", d=""))
-    command = [sys.executable, "-m", "pytest", "--collect-only", "-q", *arguments.split()]
-    done = subprocess.run(command, cwd=tmp_path, capture_output=True, text=True, timeout=600)
-    assert "".join(re.findall(r"::test_(\w)", done.stdout)) == expected
-    assert ("3 scenarios without @acceptance were left out" in done.stdout) is (expected == "a")
+    output = collect(tmp_path, arguments)
+    assert "".join(re.findall(r"::test_(\w)", output)) == expected
+    assert ("3 scenarios without @acceptance were left out" in output) is (expected == "a")
 
 
 def test_parallel_runs_say_what_was_left_out(tmp_path):
@@ -70,6 +75,7 @@ def test_the_time_budget_skips_only_optional_repetitions(tmp_path):
 def test_a_known_defect_keeps_its_verdict_and_covers_only_a_violation(tmp_path, verdict, outcome):
     done = session(tmp_path, feature(a=f"@known_defect @verdict-{verdict}"))
     assert f" 1 {outcome}" in done.output and f"verdict {verdict}" in done.output
+    assert ("taken for a known defect: single mount" in done.output) is (verdict == "FAIL")
 
 
 def test_a_default_tag_that_no_scenario_has_is_an_error(tmp_path):
@@ -82,3 +88,15 @@ def test_a_default_tag_that_no_scenario_has_is_an_error(tmp_path):
 def test_a_known_defect_does_not_switch_off_a_gate(tmp_path):
     done = session(tmp_path, feature(a="@known_defect @verdict-FAIL @away @p50(1s)"))
     assert done.code == 1 and "FAIL: percentile gate" in done.output
+
+
+@pytest.mark.parametrize(("suffix", "expected"), [("", "b"), ("[3]", "ab"), (" p50 at most 1 s", "ab")])
+def test_a_scenario_that_failed_last_time_runs_again_outside_the_default_suite(tmp_path, suffix, expected):
+    (tmp_path / "pytest.ini").write_text(SETTINGS)
+    for folder in ("features", ".pytest_cache/v/cache"):
+        (tmp_path / folder).mkdir(parents=True)
+    (tmp_path / "features/one.feature").write_text(feature(a="@acceptance", b="", c=""))
+    (tmp_path / ".pytest_cache/v/cache/lastfailed").write_text(
+        json.dumps({f"features/one.feature::test_b{suffix}": True})
+    )
+    assert re.findall(r"::test_(\w)", collect(tmp_path, "--lf")) == list(expected)

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Generator, Sequence
 from typing import Any
 
@@ -38,6 +39,8 @@ class Selection:
                 )
             self._keep(items, kept, f"scenarios without @{tag} were left out; --fenceline-all runs them too")
         if shard := option(config, "shard"):
+            if config.getoption("lf", False):
+                raise pytest.UsageError("fenceline: --fenceline-shard would leave out failures: use --lf without it")
             self._keep(items, _shard(items, *shard), "scenarios were left to the other shards")
         if option(config, "time-budget") is not None:
             items.sort(key=_optional_round)
@@ -73,7 +76,9 @@ class Selection:
 def _is_named(item: pytest.Item) -> bool:
     """Return whether an argument names ``item``, its file, or a folder with only a part of the features."""
     config = item.config
-    if config.getoption("lf", False) and item.nodeid in config.cache.get("cache/lastfailed", {}):
+    # The id of a failure may also have a repetition's number, a sweep's point or a gate.
+    failures = config.cache.get("cache/lastfailed", {}) if config.getoption("lf", False) else ()
+    if any(re.match(re.escape(item.nodeid.partition("[")[0]) + r"\b", failure) for failure in failures):
         return True
     suites = [path.resolve() for path in (*config.getini(FEATURES_INI), config.rootpath / "features")]
     for argument in config.option.file_or_dir:

@@ -138,8 +138,8 @@ class StepLog:
         if error is self._recorded or _status(error) == "error":
             return
         places = [(frame, line) for frame, line in traceback.walk_tb(error.__traceback__) if _is_users(frame)]
-        text = f"{Path(places[-1][0].f_code.co_filename).name}:{places[-1][1]}" if places else "the test"
-        self.end(text, error)
+        text = " > ".join(f"{Path(frame.f_code.co_filename).name}:{line}" for frame, line in places)
+        self.end(text or "the test", error)
 
     def _record(self, step: Step) -> None:
         run = self._context.run
