@@ -391,7 +391,7 @@ class KnownSecrets:
         return mask(_replace(text, dict.fromkeys(spans, "...")))
 
     def _remains_around(self, text: str, start: int, end: int) -> Iterator[Span]:
-        for value in {spelling for secret in self._values for spelling in (secret, repr(secret + '"')[1:-2])}:
+        for value in (spelling for secret in self._values for spelling in (secret, repr(secret + '"')[1:-2])):
             for length in range(_MIN_REMAINS, len(value)):
                 if text.endswith(value[:length], 0, start):
                     yield start - length, end

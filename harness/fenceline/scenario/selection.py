@@ -21,6 +21,8 @@ class Selection:
     """A pytest plugin that leaves tests out, and says so at the end of the session."""
 
     def __init__(self, config: pytest.Config, clock: Clock = HOST_CLOCK) -> None:
+        if option(config, "shard") and config.getoption("lf", False):
+            raise pytest.UsageError("fenceline: --fenceline-shard would leave out failures: use --lf without it")
         self._config, self._clock, self._start_s = config, clock, clock.now()
         self._notes: list[str] = getattr(config, "workeroutput", {}).setdefault(_NOTES, [])
 
@@ -39,8 +41,6 @@ class Selection:
                 )
             self._keep(items, kept, f"scenarios without @{tag} were left out; --fenceline-all runs them too")
         if shard := option(config, "shard"):
-            if config.getoption("lf", False):
-                raise pytest.UsageError("fenceline: --fenceline-shard would leave out failures: use --lf without it")
             self._keep(items, _shard(items, *shard), "scenarios were left to the other shards")
         if option(config, "time-budget") is not None:
             items.sort(key=_optional_round)
