@@ -105,11 +105,12 @@ def _duration(incident: Incident | None) -> str:
 def _state_at(events: Sequence[Event], ns: int) -> list[Event]:
     """Return the latest report before ``ns`` on each thing that a node has, as the baseline of a log from ``ns`` on."""
     latest: dict[tuple[object, ...], Event] = {}
-    for event in events:
+    for event in sorted(events, key=lambda event: event.sent_ns if isinstance(event, Reply) else event.t_ns):
         if event.t_ns < ns and isinstance(event, PoweredOn):
             latest = {key: report for key, report in latest.items() if report.node != event.node}
         if event.t_ns < ns and event.kind in _STATE_KINDS:
-            latest[event.node, event.kind, *map(event.data.get, _STATE_KEYS)] = event
+            node = None if isinstance(event, Reply) else event.node  # an answer ends a failure, which has no node
+            latest[node, event.kind, *map(event.data.get, _STATE_KEYS)] = event
     return [replace(event, t_ns=ns, data=event.data | {"baseline": True, "sent_ns": ns}) for event in latest.values()]
 
 
