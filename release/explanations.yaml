@@ -207,3 +207,9 @@ features/known_bad/field.feature::test_an_interface_that_was_down_comes_back_wit
 features/known_bad/mysql_haresources.feature::test_both_nodes_become_primary_when_heartbeat_and_replication_are_cut: >-
   scenario error: with the VIP on two nodes, an eighth of the writes keep failing. Earlier runs ended too soon to show
   that. The scenario now declares this outage.
+script/test -q --integration: >-
+  Two tests failed: the masking of secrets looped over a set, and `--lf` with a shard was refused only after collection. Fixed.
+.venv/bin/python -m benchmarks.attach.verdicts iscsi-power-cut vrrp-all-killed: >-
+  The benchmark's ground truth ended in an outage of 0 s. The likely cause is fixed: it repeated an old failed request at the end of the log.
+features/known_bad/debian_13.feature::test_gfs2_stays_frozen_because_dlm_stonith_cannot_load_its_library: >-
+  The records could not be read back from the frozen file system. The scenario now lets the node return first.

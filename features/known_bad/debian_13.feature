@@ -34,6 +34,9 @@ Feature: Defects of Debian 13's packages
     And the invariant "failover budget" is expected to be violated
     When the power of the second node is cut
     Then the invariant "failover budget" is violated within 90 seconds
+    # The records can be read back only after the freeze.
+    When all faults are healed
+    Then "farm" is written through the first node again within 90 seconds
 
   @control @storage @fencing
   Scenario: GFS2 continues if dlm_stonith finds its library
