@@ -9,7 +9,7 @@ import subprocess
 
 import pytest
 
-from fenceline.core.masking import KnownSecrets, mask_error
+from fenceline.core.masking import KnownSecrets, mask_error, mask_value
 from fenceline.model.provision import Provision
 from fenceline.playbook.user_secrets import _values_in, vault_values
 
@@ -73,3 +73,11 @@ def test_a_message_that_is_made_from_attributes_is_masked():
     error = subprocess.CalledProcessError(1, ["login", "MRK7x9"])
     mask_error(error, KnownSecrets(["MRK7x9"]).mask)
     assert "MRK" not in str(error)
+
+
+def test_a_subclass_of_str_is_masked():
+    class Text(str):
+        pass
+
+    secret, other = mask_value([Text("MRK7x9"), Text("other")], KnownSecrets(["MRK7x9"]).mask)
+    assert secret == "..." and isinstance(other, Text)

@@ -100,3 +100,14 @@ def test_a_scenario_that_failed_last_time_runs_again_outside_the_default_suite(t
         json.dumps({f"features/one.feature::test_b{suffix}": True})
     )
     assert re.findall(r"::test_(\w)", collect(tmp_path, "--lf")) == list(expected)
+
+
+@pytest.mark.xfail(strict=True, reason="pytest drops the ids that it did not collect if it finds any other failure")
+def test_a_failed_gate_runs_again_beside_another_failure(tmp_path):
+    for folder in ("features", ".pytest_cache/v/cache"):
+        (tmp_path / folder).mkdir(parents=True)
+    (tmp_path / "pytest.ini").write_text(SETTINGS)
+    (tmp_path / "features/one.feature").write_text(feature(a="@acceptance", b=""))
+    failures = {f"features/one.feature::test_{name}": True for name in ("a", "b p50 at most 1 s")}
+    (tmp_path / ".pytest_cache/v/cache/lastfailed").write_text(json.dumps(failures))
+    assert re.findall(r"::test_(\w)", collect(tmp_path, "--lf")) == ["a", "b"]

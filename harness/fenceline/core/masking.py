@@ -263,7 +263,9 @@ def mask_value(value: Any, mask_text: Callable[[str], str]) -> Any:
     """Return ``value`` with ``mask_text`` applied to it if it is a string, or to the strings in a list or tuple."""
     if type(value) in (list, tuple):
         return type(value)(mask_value(item, mask_text) for item in value)
-    return mask_text(value) if type(value) is str else value
+    if isinstance(value, str) and (masked := mask_text(value)) != value:
+        return masked
+    return value  # an unchanged string keeps its subclass
 
 
 class Secrets:
@@ -396,7 +398,7 @@ class KnownSecrets:
                 if text.endswith(value[:length], 0, start):
                     yield start - length, end
                 if text.startswith(value[-length:], end):
-                    yield start + (text[start] == " "), end + length
+                    yield start, end + length
 
 
 def _in_any_spelling(match: re.Match[str]) -> str:
