@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from pathlib import Path
 
-from fenceline.config.formats.source import Source, read_source
+from fenceline.config.formats.source import Source, decode_source
 from fenceline.config.lint.diagnostic import Diagnostic, run_rules
 from fenceline.config.source.failover_budget import failover_budget
 from fenceline.config.source.input_files import classify_sources
@@ -286,7 +286,7 @@ def load_case(name: str) -> SourceConfig:
     return read_source_config(
         classify_sources(
             [
-                Source(str(path.relative_to(CASES / name)), read_source(str(path)).text)
+                Source(str(path.relative_to(CASES / name)), decode_source(str(path), path.read_bytes()).text)
                 for path in sorted((CASES / name).rglob("*"))
                 if path.is_file() and path.name != "expected.yaml"
             ]

@@ -2,7 +2,7 @@
 
 from pathlib import Path
 
-from fenceline.config.formats.source import Source, read_source
+from fenceline.config.formats.source import Source, decode_source
 from fenceline.config.source.input_files import classify_sources
 
 FIELD = Path(__file__).parent / "field"
@@ -11,7 +11,7 @@ FIELD = Path(__file__).parent / "field"
 def input_files(folder):
     return classify_sources(
         [
-            Source(str(path.relative_to(folder)), read_source(str(path)).text)
+            Source(str(path.relative_to(folder)), decode_source(str(path), path.read_bytes()).text)
             for path in sorted(folder.rglob("*"))
             if path.is_file() and path.name != "expected.yaml"
         ]

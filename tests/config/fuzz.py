@@ -9,7 +9,7 @@ import traceback
 from collections.abc import Iterator
 
 from fenceline.config.adopt.project_builder import make_project
-from fenceline.config.formats.source import Source, read_source
+from fenceline.config.formats.source import Source, decode_source
 from fenceline.config.source.input_files import classify_sources
 from fenceline.core.errors import FencelineError
 from tests.config.clusters import CASES, CLEAN
@@ -22,7 +22,7 @@ def examples() -> list[dict[str, str]]:
     """Return the files of each example: the cases, the field configurations and the clean clusters."""
     cases = [
         {
-            str(path.relative_to(case)): read_source(str(path)).text
+            str(path.relative_to(case)): decode_source(str(path), path.read_bytes()).text
             for path in sorted(case.rglob("*"))
             if path.is_file() and path.name != "expected.yaml"
         }

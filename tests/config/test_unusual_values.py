@@ -94,12 +94,6 @@ def test_a_failure_timeout_of_zero_in_any_unit_never_expires(timeout):
     assert "threshold-without-expiry" in rule_ids(crm("=300s", f"={timeout}"))
 
 
-@pytest.mark.parametrize(("frontend", "backend", "is_refused"), [("tcp", "http", False), ("http", "tcp", True)])
-def test_haproxy_upgrades_tcp_to_http_but_not_the_reverse(frontend, backend, is_refused):
-    proxy = f"frontend in\n mode {frontend}\n bind :80\n default_backend web\nbackend web\n mode {backend}\n"
-    assert ("haproxy-harmful-setting" in rule_ids({"keepalived.conf": KEEPALIVED, "haproxy.cfg": proxy})) == is_refused
-
-
 @pytest.mark.parametrize(
     ("budget", "severity", "text"), [(None, "warning", "real servers"), ("45s", "error", "the budget is 45 s")]
 )

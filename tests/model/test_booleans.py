@@ -20,7 +20,6 @@ def test_no_spelling_is_both_true_and_false(name):
     ("name", "text", "expected"),
     [
         ("PACEMAKER", "y", True),
-        ("SAMBA", "y", None),
         ("KEEPALIVED", "1", None),
         ("QDEVICE", "true", None),
         ("DRBD", "", True),
@@ -38,15 +37,6 @@ def reported_rules(name, text):
     """Return the ids of the rules that report a clean Pacemaker cluster with one more file."""
     diagnostics = diagnose({"crm.txt": CRM, "corosync.conf": COROSYNC, name: text})
     return {rule for diagnostic in diagnostics for rule in diagnostic.rule.split(", ")}
-
-
-@pytest.mark.parametrize(
-    ("value", "is_reported"),
-    [("yes", True), ("on", True), ("On", True), ("true", True), ("1", True), ("no", False), ("off", False)],
-)
-def test_samba_binds_to_its_interfaces_in_every_spelling(value, is_reported):
-    smb_conf = f"[global]\ninterfaces = lo 172.31.9.1\nbind interfaces only = {value}\n"
-    assert ("samba-not-listening-on-vip" in reported_rules("smb.conf", smb_conf)) is is_reported
 
 
 @pytest.mark.parametrize(("value", "is_reported"), [("off", True), ("false", True), ("f", True), ("on", False)])

@@ -29,11 +29,6 @@ class BooleanSyntax:
         """Return whether ``text`` spells false. An invalid value is neither true nor false."""
         return self.parse(text) is False
 
-    def normalize(self, text: str) -> str:
-        """Return "on" or "off" for a boolean, and any other value unchanged."""
-        value = self.parse(text)
-        return text if value is None else "on" if value else "off"
-
     @property
     def spellings(self) -> tuple[str, ...]:
         """All valid values."""
@@ -56,8 +51,6 @@ PACEMAKER = BooleanSyntax(("true", "on", "yes", "y", "1"), ("false", "off", "no"
 SBD = PACEMAKER
 #: ha.cf: cl_str_to_boolean in cluster-glue's lib/clplumbing/cl_misc.c.
 HEARTBEAT = BooleanSyntax(("true", "on", "yes", "y", "1"), ("false", "off", "no", "n", "0"))
-#: ldirectord.cf: read_config in ldirectord accepts only these two.
-LDIRECTORD = BooleanSyntax(("yes",), ("no",))
 #: The services and failover domains of cluster.conf: rgmanager's src/daemons/groups.c and fo_domain.c.
 RGMANAGER = BooleanSyntax(("yes", "1"), ("no", "0"))
 #: The resource parameters in cluster.conf, which rgmanager's agent scripts read: ip.sh and utils/fs-lib.sh.
@@ -68,16 +61,8 @@ QDEVICE = BooleanSyntax(("on", "yes", "1"), ("off", "no", "0"))
 KEEPALIVED = BooleanSyntax(("true", "on", "yes"), ("false", "off", "no"))
 #: drbd.conf: drbd-utils' config_flags.c. An option without a value is true.
 DRBD = BooleanSyntax(("yes", ""), ("no",))
-#: multipath.conf: set_yes_no in libmultipath/dict.c.
-MULTIPATH = BooleanSyntax(("yes", "1"), ("no", "0"))
 #: nfs.conf: conf_get_bool in nfs-utils' support/nfs/conffile.c.
 NFS = BooleanSyntax(("1", "t", "true", "y", "yes", "on"), ("0", "f", "false", "n", "no", "off"))
-#: smb.conf: set_boolean in Samba's lib/util.
-SAMBA = BooleanSyntax(("yes", "true", "on", "1"), ("no", "false", "off", "0"))
-#: The shell variables of CTDB before 4.9, which its event scripts compare with "yes" (ctdbd.conf(5)).
-CTDB_VARIABLES = BooleanSyntax(("yes",), ("no",))
-#: vsftpd.conf: vsf_parseconf_load_setting in parseconf.c.
-VSFTPD = BooleanSyntax(("yes", "true", "1"), ("no", "false", "0"))
 #: postgresql.conf: parse_bool in src/backend/utils/adt/bool.c, which also accepts unambiguous prefixes.
 POSTGRESQL = BooleanSyntax(
     ("on", "true", "tru", "tr", "t", "yes", "ye", "y", "1"),

@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 import yaml
 
-from fenceline.config.formats.source import Source, read_source
+from fenceline.config.formats.source import Source, decode_source
 from fenceline.core.errors import FencelineError
 from tests.config.formats.files import adopted
 
@@ -16,7 +16,9 @@ CASES = sorted((Path(__file__).parent / "cases").iterdir())
 
 
 def _adopt(case: Path):
-    sources = [read_source(str(path)) for path in sorted(case.iterdir()) if path.name != "expected.yaml"]
+    sources = [
+        decode_source(str(path), path.read_bytes()) for path in sorted(case.iterdir()) if path.name != "expected.yaml"
+    ]
     return adopted(*(Source(Path(source.name).name, source.text) for source in sources))[0]
 
 

@@ -10,7 +10,6 @@ from fenceline.core.errors import FencelineError
 from tests.config.formats.files import DATA, adopted, source
 
 CRM = (DATA / "crm.txt").read_text()
-PCS = (DATA / "pcs.sh").read_text()
 
 
 def test_pcs_cluster_setup_sets_votes_timing_and_links():

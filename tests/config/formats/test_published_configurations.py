@@ -165,9 +165,6 @@ def test_single_inferred_node_is_not_a_cluster():
         adopted(source("crm", f"{ADDRESS}location l x 50: db1\n"))
 
 
-WEB = f"{NODES}{ADDRESS}primitive w nginx op monitor interval=10s\nclone everywhere w meta interleave=true\n"
-
-
 def test_default_values_get_no_note():
     text = (
         f"{NODES}{ADDRESS.rstrip()} op monitor interval=10s on-fail=restart meta is-managed=true "
@@ -223,10 +220,6 @@ def test_custom_address_agent_becomes_a_vip():
         )
     )
     assert str(topology.services["x"].vip.address) == "192.168.50.200"
-
-
-SERVED = "primitive f Filesystem params device=/dev/sdb1 directory=/srv/x fstype=ext4\n" + ADDRESS
-EXPORT = "primitive e exportfs params directory=/srv/x fsid=7 clientspec=*\n"
 
 
 MIRRORED_GROUP = (
@@ -297,12 +290,6 @@ def test_a_group_has_all_its_addresses_and_disks():
 
 
 DISK = "primitive f{0} Filesystem params device={1} directory=/{0} fstype=ext4\n"
-
-
-LOCKS = (
-    "primitive l ocf:pacemaker:controld\nprimitive s Filesystem params device={} directory=/shared fstype={} "
-    "options=acl\n"
-)
 
 
 def test_pcs_options_may_precede_the_agent():

@@ -3,7 +3,7 @@
 import pytest
 
 from fenceline.config.convert.mount_options import nfs_options
-from fenceline.config.formats.source import read_source
+from fenceline.config.formats.source import decode_source
 from fenceline.config.source.file_kinds import detect_kind
 from fenceline.core.errors import FencelineError
 from tests.config.formats.files import DATA, adopted, source
@@ -211,7 +211,7 @@ def test_non_text_input_is_refused(tmp_path, name, content, words):
     path = tmp_path / name
     path.write_bytes(content)
     with pytest.raises(FencelineError, match=words):
-        detect_kind(read_source(str(path)))
+        detect_kind(decode_source(str(path), path.read_bytes()))
 
 
 def test_calls_through_a_wrapper_function_are_recognised():
@@ -232,7 +232,7 @@ def test_calls_through_a_wrapper_function_are_recognised():
 def test_a_comment_may_have_any_bytes(tmp_path, content):
     path = tmp_path / "x"
     path.write_bytes(content)
-    assert detect_kind(read_source(str(path))).name in ("cib", "ha.cf")
+    assert detect_kind(decode_source(str(path), path.read_bytes())).name in ("cib", "ha.cf")
 
 
 @pytest.mark.parametrize(
@@ -256,12 +256,6 @@ def _two(kind: str, more: str = "") -> str:
         )
         for node in ("alpha", "beta")
     )
-
-
-UNITS = "".join(
-    _device(name, pcmk_host_map="alpha:1;beta:2,3").replace("fence_ipmilan", agent)
-    for name, agent in (("pdu-a", "fence_apc_snmp"), ("pdu-b", "fence_apc"))
-)
 
 
 def test_group_parameters_are_inherited_by_members():

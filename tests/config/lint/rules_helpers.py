@@ -202,12 +202,6 @@ DEFECTS = [
         "restart",
     ),
     (
-        "label-too-long",
-        "pacemaker",
-        {"crm.txt": [("ip=10.1.4.80", "ip=10.1.4.80 nic=bond0.1200 iflabel=intra")]},
-        "iflabel",
-    ),
-    (
         "keepalived-address-ignored",
         "keepalived",
         {f"lb{number}/keepalived.conf": [("10.1.4.80/24", "10.1.4.80/24 10.1.4.81/24")] for number in (1, 2)},
@@ -337,7 +331,6 @@ DEFECTS = [
         {name: [("external/ipmi two", "external/ipmi one")] for name in ("one/ha.cf", "two/ha.cf")},
         "stonith_host",
     ),
-    ("heartbeat-auth", "heartbeat", {"authkeys": [("1 sha1 secret", "1 crc")]}, "crc"),
     (
         "master-nopreempt",
         "keepalived",
@@ -599,13 +592,6 @@ DEFECTS = [
         },
         '"bb"',
     ),
-    ("cman-invalid-name-or-nodeid", "cman", {"cluster.conf": [(' nodeid="3"', "")]}, 'name="c"'),
-    (
-        "cman-invalid-name-or-nodeid",
-        "cman",
-        {"cluster.conf": [('name="c" config', 'name="render-farm-north" config')]},
-        "render-farm",
-    ),
     (
         "cman-not-unfenced",
         "cman",
@@ -631,7 +617,6 @@ DEFECTS = [
         {f"{name}/ha.cf": [("node one", "auto_failback of\nnode one")] for name in ("one", "two")},
         "auto",
     ),
-    ("cman-invalid-name-or-nodeid", "cman", {"cluster.conf": [('nodeid="3"', 'nodeid="1"')]}, 'name="c"'),
     (
         "cman-wrong-bmc",
         "cman",
@@ -678,31 +663,6 @@ DEFECTS = [
         "300",
     ),
     ("corosync-invalid-config", "pacemaker", {"corosync.conf": [("token: 3000", "token: 3s")]}, "3s"),
-    (
-        "booth-ticket-timeouts",
-        "booth",
-        {"booth.conf": [("acquire-after = 60", "acquire-after = 60\nexpire = 60")]},
-        "expire",
-    ),
-    (
-        "booth-resource-misconfigured",
-        "booth",
-        {
-            "crm.txt": [
-                (
-                    "rsc_ticket t ticket-a: g",
-                    (
-                        "primitive b ocf:pacemaker:booth-site op start timeout=90s op stop timeout=100s op monitor "
-                        "interval=10s "
-                        "timeout=20s\nprimitive bi IPaddr2 params ip=10.1.4.70 op monitor interval=10s timeout=20s\n"
-                        "group bb bi b\n"
-                        "rsc_ticket t ticket-a: bb"
-                    ),
-                )
-            ]
-        },
-        "rsc_ticket",
-    ),
     (
         "drbd-two-primaries",
         "drbd",
@@ -893,10 +853,6 @@ DEFECTS = [
     ("sbd-watchdog-timeout", "diskless", {"crm.txt": [("timeout=20\n", "timeout=10\n")]}, "watchdog-timeout"),
     ("sbd-watchdog-timeout", "diskless", {"crm.txt": [(" stonith-watchdog-timeout=20", "")]}, "node 1"),
     ("sbd-not-running", "sbd", {"crm.txt": [("    stonith-enabled=true", "    have-watchdog=false")]}, "have-watchdog"),
-    ("ticket-policy", "booth", {"crm.txt": [("loss-policy=stop", "loss-policy=freeze")]}, "rsc_ticket"),
-    ("ticket-unknown", "booth", {"crm.txt": [("ticket-a:", "ticket-b:")]}, "rsc_ticket"),
-    ("booth-members", "booth", {"booth.conf": [("arbitrator", "#arbitrator")]}, "site"),
-    ("booth-acquire-after", "booth", {"booth.conf": [("acquire-after = 60", "timeout = 5")]}, "ticket"),
     (
         "order-cycle",
         "pacemaker",
@@ -1243,13 +1199,6 @@ DEFECTS = [
     ("corosync-rings-not-redundant", "multicast", {"corosync.conf": [("10.1.2.0", "10.1.1.0")]}, "interface"),
     ("corosync-rings-not-redundant", "multicast", {"corosync.conf": [("239.255.2.1", "239.255.1.1")]}, "interface"),
     ("corosync-rings-not-redundant", "multicast", {"corosync.conf": [("    rrp_mode: passive\n", "")]}, "interface"),
-    ("corosync-multicast-invalid", "multicast", {"corosync.conf": [("239.255.2.1", "10.1.2.255")]}, "mcastaddr"),
-    (
-        "corosync-multicast-invalid",
-        "multicast",
-        {"corosync.conf": [("ringnumber: 1", "ringnumber: 1\n        ttl: 0")]},
-        "ttl",
-    ),
     ("expected-votes-missing", "multicast", {"corosync.conf": [("    expected_votes: 2\n", "")]}, "provider"),
     ("corosync-link-network-mismatch", "pacemaker", {"corosync.conf": [("10.1.1.2", "10.11.1.2")]}, "10.11"),
 ]

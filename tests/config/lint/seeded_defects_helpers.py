@@ -120,7 +120,6 @@ SEEDED_DEFECTS = [
         {f"{name}/ha.cf": [("node\t\talpha", "node\t\talpha§"), ("node\t\tbeta\n", "")] for name in ("alpha", "beta")},
     ),
     ("token-short", "10", {"cluster.conf": [('token="21000"', 'token="210"§')]}),
-    ("misspelt-application-path", "10", {"cluster.conf": [('"/srv/orders/my.cnf"', '"/srv/order/my.cnf"§')]}),
     (
         "group-out-of-order",
         "01",
@@ -135,11 +134,6 @@ SEEDED_DEFECTS = [
         "group-out-of-order",
         "02",
         {"crm.txt": [("primitive pg ", "primitive§ pg "), ("fs_pg pg ip_pg", "pg fs_pg ip_pg")]},
-    ),
-    (
-        "document-root-not-on-shared-storage",
-        "01",
-        {"sites-available-intraweb.conf": [("DocumentRoot /srv/www/htdocs", "DocumentRoot /var/www/html§")]},
     ),
     (
         "fence-targets-swapped",
@@ -167,7 +161,6 @@ SEEDED_DEFECTS = [
         },
     ),
     ("colocation-without-score", "06", {"cib.xml": [('score="2000" rsc="rsc_ip', '§rsc="rsc_ip')]}),
-    ("date-spec-never-matches", "11", {"cib.xml": [('hours="0-5"', '§hours="22-5"')]}),
     (
         "agent-address-not-colocated",
         "04",
@@ -176,8 +169,6 @@ SEEDED_DEFECTS = [
     ("agent-address-not-colocated", "04", {"nas-cluster.sh": [("\tnfs_shared", "\tnfs_ip=10.40.120.4 nfs_shared§")]}),
     ("listens-on-wrong-address", "03", {"60-ha.cnf": [("0.0.0.0", "10.31.7.21§")]}),
     ("listens-on-wrong-address", "09", {"haproxy.cfg": [("172.21.5.10:80", "172.21.5.19:80§")]}),
-    ("database-loopback-only", "03", {"60-ha.cnf": [("0.0.0.0", "127.0.0.1§")]}),
-    ("database-loopback-only", "02", {"postgresql.conf": [("'*'", "'localhost'§")]}),
     ("haproxy-nonlocal-bind", "09", {"haproxy.cfg": [("172.21.5.10:80 transparent", "172.21.5.10:80§")]}),
     ("data-not-on-shared-storage", "04", {"nas-cluster.sh": [("infodir=/srv/nas/state", "infodir=/var/lib/nfs§")]}),
     (
@@ -255,18 +246,6 @@ SEEDED_DEFECTS = [
     ("anti-colocated-with-storage", "02", {"crm.txt": [("inf: grp_pg ms", "-inf: grp_pg §ms")]}),
     ("colocation-reversed", "02", {"crm.txt": [("grp_pg ms_pgdata:Promoted", "§ms_pgdata:Promoted grp_pg")]}),
     ("order-not-symmetrical", "02", {"crm.txt": [("grp_pg:start", "grp_pg:start §symmetrical=false")]}),
-    (
-        "sap-or-iscsi-parameter-mismatch",
-        "06",
-        {
-            "cib.xml": [
-                (
-                    'name="InstanceNumber" value="10" id="rsc_SAPHana_',
-                    '§name="InstanceNumber" value="00" id="rsc_SAPHana_',
-                )
-            ]
-        },
-    ),
     ("sbd-settings", "06", {"sysconfig-sbd": [("SBD_PACEMAKER=yes", "SBD_PACEMAKER=no§")]}),
     ("sbd-settings", "06", {"sysconfig-sbd": [("sbd0c", "sbd0d§")]}),
     ("corosync-incomplete", "01", {"corosync.conf": [("crypto_hash: sha256", "crypto_hash: none§")]}),
@@ -283,11 +262,6 @@ SEEDED_DEFECTS = [
         },
     ),
     ("keepalived-instances-differ", "09", {"lb2/keepalived.conf": [("src_ip 172.21.5.12", "src_ip 172.21.5.11§")]}),
-    (
-        "keepalived-no-gratuitous-arp",
-        "09",
-        {"lb1/keepalived.conf": [("virtual_router_id 51", ("virtual_router_id 51\n    garp_master_repeat 0§"))]},
-    ),
     (
         "keepalived-duplicate-address",
         "09",
@@ -409,16 +383,6 @@ SEEDED_DEFECTS = [
     ),
     ("lvm-settings", "01", {"lvm.conf": [("$", '# lvm.conf\nglobal {\n\tsystem_id_source = "none"§\n}\n')]}),
     ("multipath-queues-forever", "03", {"multipath.conf": [("$", "defaults {\n\tno_path_retry queue§\n}\n")]}),
-    (
-        "cluster-filesystem-mkfs-mismatch",
-        "05",
-        {"setup.sh": [("# job", "mkfs.gfs2 -j 3 -t rendr:scratch /dev/x§\n# job")]},
-    ),
-    (
-        "cluster-filesystem-mkfs-mismatch",
-        "05",
-        {"setup.sh": [("# job", "mkfs.gfs2 -j 2 -t render:scratch /dev/x§\n# job")]},
-    ),
     ("mount-loses-writes", "01", {"crm.txt": [("noatime", "§noatime,nobarrier")]}),
     ("mount-loses-writes", "08", {f"{name}/haresources": [("rw,hard", "§rw,soft")] for name in ("alpha", "beta")}),
     (
@@ -435,7 +399,6 @@ SEEDED_DEFECTS = [
         },
     ),
     ("consensus", "10", {"cluster.conf": [('consensus="26000"', '§consensus="20000"')]}),
-    ("pcs-setup-address-mismatch", "05", {"corosync.conf": [("ring0_addr: 10.66.1.3", "ring0_addr: 10.66.1.13§")]}),
     (
         "systemd-unit-managed-twice",
         "07",
@@ -477,7 +440,6 @@ SEEDED_DEFECTS = [
     ),
     ("keepalived-broken-check", "09", {"check_haproxy.sh": [(":8404", ":8405§")]}),
     ("haproxy-server-without-check", "09", {"haproxy.cfg": [("$", "\nbackend half\n    server a§\n    server b§\n")]}),
-    ("haproxy-duplicate-server", "09", {"haproxy.cfg": [("app2 172.21.6.22", "§app2 172.21.6.21")]}),
     ("cman-wrong-bmc", "10", {"cluster.conf": [("192.168.12.103", "§192.168.12.102")]}),
     (
         "cman-wrong-bmc",
@@ -490,11 +452,6 @@ SEEDED_DEFECTS = [
         },
     ),
     ("cman-fences-at-boot", "10", {"cluster.conf": [('post_join_delay="30"', '§post_join_delay="0"')]}),
-    (
-        "cman-wrong-listen-address",
-        "10",
-        {"cluster.conf": [('listen_address="192.168.10.210"', '§listen_address="192.168.10.211"')]},
-    ),
     (
         "port-stays-blocked",
         "01",
@@ -521,38 +478,8 @@ SEEDED_DEFECTS = [
             ]
         },
     ),
-    (
-        "duplicate-lun-or-probe-port",
-        "01",
-        {
-            "crm.txt": [
-                (
-                    "group g-web",
-                    TARGET.replace(
-                        "group g-web",
-                        (
-                            "primitive unit2 iSCSILogicalUnit params target_iqn=iqn.2020-01.net:a lun=1 "
-                            "path=/dev/sdy §\\\n"
-                            "\top start timeout=20s op stop timeout=20s op monitor interval=10s timeout=20s\ngroup "
-                            "g-web unit2"
-                        ),
-                    ).replace("primitive unit ", "¤primitive unit "),
-                )
-            ]
-        },
-    ),
     ("galera-missing-members", "01", {"crm.txt": [("location l-fence-alpha", GALERA.replace("promoted-max=2", "§"))]}),
     ("galera-missing-members", "01", {"crm.txt": [("location l-fence-alpha", GALERA.replace('beta"', 'bta"§'))]}),
-    ("sap-ers-misconfigured", "01", {"crm.txt": [("location l-fence-alpha", SAP.replace("-5000", "§5000"))]}),
-    (
-        "sap-ers-misconfigured",
-        "01",
-        {
-            "crm.txt": [
-                ("location l-fence-alpha", SAP.replace("IS_ERS=true", "").replace("primitive ers", "§primitive ers"))
-            ]
-        },
-    ),
     (
         "vip-not-colocated-with-service",
         "01",
@@ -569,26 +496,6 @@ SEEDED_DEFECTS = [
         "order-against-colocation",
         "05",
         {"setup.sh": [("start scratch-clone then spool-clone", "start spool-clone then scratch-clone§")]},
-    ),
-    (
-        "lvs-invalid-real-server",
-        "09",
-        {
-            f"lb{number}/keepalived.conf": [
-                ("$", LVS.replace("5.11 443 {§", "5.10 443 {").replace("172.21.6.21 443 {", "172.21.5.10 443 {§"))
-            ]
-            for number in (1, 2)
-        },
-    ),
-    (
-        "lvs-invalid-real-server",
-        "09",
-        {
-            f"lb{number}/keepalived.conf": [
-                ("$", LVS.replace("5.11 443 {§", (f"5.10 443 {{\n    lvs_method {forwarding}")))
-            ]
-            for number, forwarding in ((1, "DR¤"), (2, "NAT§"))
-        },
     ),
     (
         "node-has-half-of-votes",
@@ -613,11 +520,6 @@ SEEDED_DEFECTS = [
         },
     ),
     ("drbd-backing-disk-used-directly", "02", {"crm.txt": [('"/dev/drbd/by-res/pgdata/0"', '"/dev/vg0/pgdata"§')]}),
-    (
-        "agent-application-config-mismatch",
-        "02",
-        {"crm.txt": [("primitive pg ", "¤primitive pg ")], "postgresql.conf": [("5432", "5433§")]},
-    ),
     *(
         (
             "quorum-device-heuristics-ineffective",
@@ -649,22 +551,6 @@ SEEDED_DEFECTS = [
                 )
             ]
         },
-    ),
-    (
-        "acl-role-undefined-or-ignored",
-        "01",
-        {
-            "crm.txt": [
-                ("location l-fence-alpha", 'role look read xpath:"/cib"\nacl_target mon lok§\nlocation l-fence-alpha'),
-                ("\tstonith-en", "\tenable-acl=true stonith-en"),
-            ]
-        },
-    ),
-    ("acl-role-undefined-or-ignored", "11", {"cib.xml": [('<role id="look"/>', '<role id="lok"/>§')]}),
-    (
-        "acl-role-undefined-or-ignored",
-        "11",
-        {"cib.xml": [('name="enable-acl" value="true"', 'name="enable-acl" value="false"§')]},
     ),
     (
         "group-not-ordered-or-colocated",
@@ -709,14 +595,6 @@ SEEDED_DEFECTS = [
         "01",
         {"crm.txt": [("pcmk_host_list=beta", "pcmk_host_check=none pcmk_host_list=beta§")]},
     ),
-    ("invalid-fstype-or-iscsi-target", "01", {"crm.txt": [("fstype=ext4", "fstype=etx4§")]}),
-    ("invalid-fstype-or-iscsi-target", "01", {"crm.txt": [('"iqn.2019', '"ign.2019§')]}),
-    (
-        "invalid-fstype-or-iscsi-target",
-        "08",
-        {f"{name}/haresources": [("::nfs", "::xfs§")] for name in ("alpha", "beta")},
-    ),
-    ("application-loopback-only", "01", {"sites-available-intraweb.conf": [("$", "Listen 127.0.0.1:80§\n")]}),
     (
         "sbd-disks",
         "06",
@@ -729,7 +607,6 @@ SEEDED_DEFECTS = [
             ]
         },
     ),
-    ("nfs-duplicate-export", "04", {"exports": [("$", "/srv/nas/home 10.40.120.0/24(rw)§\n")]}),
     (
         "keepalived-broken-check",
         "09",
@@ -749,7 +626,6 @@ SEEDED_DEFECTS = [
             for name in ("alpha", "beta")
         },
     ),
-    ("heartbeat-auth", "08", {f"{name}/authkeys": [(" Zs8-ftp-pair-0117", "§")] for name in ("alpha", "beta")}),
     ("invalid-address-or-netmask", "01", {"crm.txt": [("ip=10.20.4.80", "ip=10.20.4.80/24§")]}),
     ("option-misspelt", "01", {"crm.txt": [("\tstonith-enabled", "\tmigration-threshold=3§ stonith-enabled")]}),
     (
@@ -805,11 +681,6 @@ SEEDED_DEFECTS = [
         "09",
         {"lb2/keepalived.conf": [("    sync_group_tracking_weight\n", ""), ("vrrp_sync_group", "§vrrp_sync_group")]},
     ),
-    (
-        "hana-stops-with-topology",
-        "06",
-        {"cib.xml": [('id="ord_SAPHana_HQ7_HDB10" kind="Optional"', 'id="ord_SAPHana_HQ7_HDB10" §kind="Mandatory"')]},
-    ),
     ("colocation-not-mandatory", "06", {"cib.xml": [('score="2000" rsc="rsc_ip', 'score="500" §rsc="rsc_ip')]}),
     ("fencing-delay-too-long", "01", {"crm.txt": [("pcmk_delay_base=8s", "pcmk_delay_base=8min§")]}),
     ("invalid-address-or-netmask", "01", {"crm.txt": [("cidr_netmask=24", "cidr_netmask=2§")]}),
@@ -825,18 +696,6 @@ SEEDED_DEFECTS = [
     ),
     ("drbd-syntax-error", "02", {"drbd.d/global_common.conf": [("c-max-rate 200M", "c-max-rat 200M§")]}),
     ("haproxy-unknown-keyword", "09", {"haproxy.cfg": [("balance roundrobin", "balanse roundrobin§")]}),
-    (
-        "cman-unknown-attribute",
-        "10",
-        {
-            "cluster.conf": [
-                (
-                    'nofailback="1">\n\t\t\t\t<failoverdomainnode name="alpha',
-                    ('nofailbak="1">§\n\t\t\t\t<failoverdomainnode name="alpha'),
-                )
-            ]
-        },
-    ),
     ("option-misspelt", "04", {"nas-cluster.sh": [("nfs_no_notify", "nfs_no_notfy§")]}),
     (
         "vip-not-colocated-with-service",
@@ -857,7 +716,6 @@ SEEDED_DEFECTS = [
         },
     ),
     ("harmful-node-setting", "06", {"sysconfig-sbd": [("SBD_OPTS=", "SBD_WATCHDOG=no§")]}),
-    ("nfs-export-wrong-client-network", "04", {"nas-cluster.sh": [("=10.40.130.0/24", "=10.40.13.0/24§")]}),
     (
         "no-monitor",
         "01",
@@ -927,18 +785,6 @@ SEEDED_DEFECTS = [
             ]
         },
     ),
-    (
-        "sap-or-iscsi-parameter-mismatch",
-        "06",
-        {
-            "cib.xml": [
-                (
-                    'first="cln_SAPHanaTopology_HQ7_HDB10" then="msl_SAPHana_HQ7_HDB10"',
-                    '§first="msl_SAPHana_HQ7_HDB10" then="cln_SAPHanaTopology_HQ7_HDB10"',
-                )
-            ]
-        },
-    ),
     ("fencing-level-invalid", "04", {"nas-cluster.sh": [("add 1 nas1 ipmi-nas1", "add 1 nas1 ipmi-nas2§")]}),
     (
         "constraint-unknown-reference",
@@ -994,29 +840,6 @@ SEEDED_DEFECTS = [
         ("lvm-settings", "01", {"lvm.conf": [("$", f"# /etc/lvm/lvm.conf\ndevices {{\n{line}§\n}}\n")]})
         for line in ('filter = [ "r|.*|" ]', 'extra_system_ids = [ "beta" ]')
     ),
-    ("hana-without-hook", "06", {"global.ini": [("$", "# global.ini\n[system_replication]§\nmode = primary\n")]}),
-    (
-        "hana-without-hook",
-        "06",
-        {
-            "global.ini": [
-                (
-                    "$",
-                    "# global.ini\n[system_replication]§\nmode = primary\n"
-                    "[ha_dr_provider_suschksrv]\nprovider = susChkSrv\n",
-                )
-            ]
-        },
-    ),
-    (
-        "hana-hook-sudoers",
-        "06",
-        {
-            "sudoers": [
-                ("$", "# sudoers\nqasadm ALL=(ALL) NOPASSWD: /usr/sbin/crm_attribute -n hana_qas_site_srHook_*§\n")
-            ]
-        },
-    ),
     *(
         ("listens-on-wrong-address", "08", {"vsftpd.conf": [("pasv_min", f"pasv_address={address}§\npasv_min")]})
         for address in ("192.168.77.11", "192.168.77.199")
@@ -1030,43 +853,11 @@ SEEDED_DEFECTS = [
         },
     ),
     (
-        "proxy-wrong-backend-port",
-        "07",
-        {
-            "nginx-forge.conf": [(":3000", ":3001§")],
-            "app.ini": [("$", "# /etc/gitea/app.ini\n[server]\nHTTP_PORT = 3000¤\n")],
-        },
-    ),
-    ("proxy-wrong-backend-port", "07", {"nginx-forge.conf": [(":3000", ":3001§")]}),
-    (
         "service-starts-before-mount",
         "07",
         {
             "crm.txt": [("data ip-forge gitea", "ip-forge gitea data§")],
             "gitea.service": [("$", "# /etc/systemd/system/gitea.service\n[Service]\nWorkingDirectory=/srv/forge\n")],
-        },
-    ),
-    (
-        "raid-assembled-at-boot",
-        "01",
-        {
-            "crm.txt": [
-                (
-                    "group g-web p-iscsi-www",
-                    "primitive md mdraid params md_dev=/dev/md9 "
-                    "mdadm_conf=/etc/md.conf op monitor interval=10s timeout=20s\ngroup g-web p-iscsi-www md",
-                )
-            ],
-            "mdadm.conf": [("$", "# /etc/mdadm/mdadm.conf\nARRAY /dev/md9 UUID=1:2:3:4§\n")],
-        },
-    ),
-    (
-        "samba-not-listening-on-vip",
-        "01",
-        {
-            "smb.conf": [
-                ("$", "# /etc/samba/smb.conf\n[global]\nbind interfaces only = yes\ninterfaces = lo 10.20.9.0/24§\n")
-            ]
         },
     ),
     (
@@ -1081,19 +872,6 @@ SEEDED_DEFECTS = [
             ]
         },
     ),
-    (
-        "started-outside-cluster",
-        "01",
-        {
-            "httpd": [
-                (
-                    "$",
-                    "# /etc/logrotate.d/apache2\n/var/log/apache2/*.log {\npostrotate\n"
-                    "systemctl restart apache2§\nendscript\n}\n",
-                )
-            ]
-        },
-    ),
     *(
         ("address-at-boot", "01", {name: [("$", f"# /etc/{name}\n{line}§\n")]})
         for name, line in (
@@ -1102,44 +880,10 @@ SEEDED_DEFECTS = [
             ("rc.local", "ip addr add 10.20.4.80/24 dev eno1"),
         )
     ),
-    ("unstable-device-name", "01", {"crm.txt": [('device="/dev/vg_web/www"', 'device="/dev/sdb1"§')]}),
-    (
-        "container-at-boot",
-        "07",
-        {"crm.txt": [("systemd:gitea", 'docker params image=gitea run_opts="--restart=always -v /srv/forge:/data"§')]},
-    ),
     (
         "data-not-on-shared-storage",
         "07",
         {"crm.txt": [("systemd:gitea", 'docker params run_opts="-v /srv/tea:/data"§')]},
-    ),
-    (
-        "cloud-vip-not-routed",
-        "07",
-        {
-            "crm.txt": [
-                (
-                    "group forge data",
-                    "primitive lb azure-lb op monitor interval=10s "
-                    "timeout=20s\nprimitive ip2 IPaddr2 params ip=10.50.3.21 op monitor interval=10s timeout=20s§\n"
-                    "primitive web2 "
-                    "systemd:lighttpd op start timeout=100s op stop timeout=100s op monitor interval=15s timeout=100s\n"
-                    "group two ip2 web2\ngroup forge lb data",
-                )
-            ]
-        },
-    ),
-    (
-        "cloud-vip-not-routed",
-        "07",
-        {
-            "crm.txt": [
-                (
-                    "ip-forge IPaddr2 \\\n\tparams ip=10.50.3.20 cidr_netmask=24",
-                    ("ip-forge aws-vpc-move-ip \\\n\tparams ip=10.50.1.20 routing_table=rtb-1§"),
-                )
-            ]
-        },
     ),
     (
         "location-overrides-stickiness",
@@ -1153,7 +897,6 @@ SEEDED_DEFECTS = [
             ]
         },
     ),
-    ("monitor-url-not-served", "01", {"crm.txt": [("http://127.0.0.1", "http://alpha§")]}),
     (
         "firewall-blocks-cluster-traffic",
         "01",
@@ -1185,7 +928,6 @@ SEEDED_DEFECTS = [
         "01",
         {f"{node}/initiatorname.iscsi": [("$", "InitiatorName=iqn.2020-01.net.x:1§\n")] for node in ("alpha", "beta")},
     ),
-    ("misspelt-application-path", "08", {"vsftpd.conf": [("/srv/ftp", "§/srv/ftpp")]}),
     *(
         ("harmful-option-value", "01", {"crm.txt": [("\tstonith-enabled", f"\t{option} §stonith-enabled")]})
         for option in ("cluster-recheck-interval=0", "cluster-recheck-interval=0min", "stonith-max-attempts=1")
@@ -1193,58 +935,10 @@ SEEDED_DEFECTS = [
     ("harmful-option-value", "01", {"crm.txt": [("fstype=ext4", "fstype=ext4 force_unmount=false§")]}),
     ("monitor-timeout-too-short", "07", {"crm.txt": [("interval=15s timeout=100s", "interval=15s timeout=1s§")]}),
     (
-        "route-gateway-is-cluster-address",
-        "01",
-        {
-            "crm.txt": [
-                (
-                    "group g-web p-iscsi-www",
-                    "primitive way Route params "
-                    "destination=10.9.0.0/16 gateway=10.20.4.80 op monitor interval=10s timeout=20s§\n"
-                    "group g-web p-iscsi-www way",
-                )
-            ]
-        },
-    ),
-    (
-        "fstype-differs-from-mkfs",
-        "01",
-        {
-            "crm.txt": [('device="/dev/vg_web/www"', '¤device="/dev/vg_web/www"')],
-            "make.sh": [("$", "lvcreate -n www vg_web\nmkfs.xfs -f /dev/vg_web/www§\n")],
-        },
-    ),
-    (
-        "fstype-differs-from-mkfs",
-        "01",
-        {
-            "crm.txt": [('device="/dev/vg_web/www"', '¤device="/dev/vg_web/www"')],
-            "make.sh": [("$", "mkfs -t xfs /dev/mapper/vg_web-www§\n")],
-        },
-    ),
-    (
-        "listens-on-vip-of-other-service",
-        "07",
-        {
-            "crm.txt": [
-                (
-                    "group forge",
-                    "primitive ip-mail IPaddr2 params ip=10.50.3.99 cidr_netmask=24 op monitor "
-                    "interval=10s timeout=20s\nprimitive mail systemd:postfix op monitor interval=10s timeout=100s "
-                    "op start interval=0 timeout=100s op stop interval=0 timeout=100s\n"
-                    "group post ip-mail mail\ngroup forge",
-                )
-            ],
-            "nginx-forge.conf": [("listen 80;", "access_log /srv/forge/access.log;\n\tlisten 10.50.3.99:80;§")],
-        },
-    ),
-    ("mounted-read-only", "10", {"cluster.conf": [('"1" options="noatime"', '"1" options="ro"§')]}),
-    (
         "data-not-on-shared-storage",
         "02",
         {"postgresql.conf": [("$", "archive_command = 'gzip < %p > /var/lib/wal/%f.gz'§\n")]},
     ),
-    ("mounted-read-only", "02", {"crm.txt": [("noatime", "ro,noatime§")]}),
     (
         "drbd-timeout-or-resync-rate",
         "02",
@@ -1302,8 +996,6 @@ SEEDED_DEFECTS = [
             "server.xml": [("$", '<Server port="8005" shutdown="SHUTDOWN">§\n<Connector port="8080"/>\n</Server>\n')],
         },
     ),
-    ("unusable-listen-settings", "08", {"vsftpd.conf": [("=30100", "=3010§"), ("pasv_min", "¤pasv_min")]}),
-    ("unusable-listen-settings", "08", {"vsftpd.conf": [("listen=YES", "listen=NO§")]}),
     (
         "harmful-option-value",
         "01",

@@ -179,7 +179,6 @@ DEFECT_VARIANTS = [
     ),
     # pcs adds no timeout to an explicit operation, so the default applies.
     ("short-timeout", "gfs2", {"setup.sh": [("pcs property", "pcs resource op defaults timeout=10s\npcs property")]}),
-    ("booth-members", "booth", {"booth.conf": [("site = 10.2.4.70", "site = 10.1.4.70")]}),
     # No failure reaches the threshold, not even a failed start.
     (
         "start-retried-forever",
@@ -682,10 +681,6 @@ def test_drbd_9_connections_may_use_paths_and_short_names():
     resource = DRBD[: DRBD.index("    on one")].replace("crm-fence-peer.sh", "crm-fence-peer.9.sh")
     diagnostics = diagnose({"crm.txt": crm, "r0.res": f"{resource}{sections}{paths}}}\n"})
     assert [diagnostic.message for diagnostic in diagnostics if diagnostic.location.startswith("r0.res")] == []
-    diagnostics = diagnose({"crm.txt": crm, "r0.res": f"{resource}{sections}{paths[: paths.rindex('    conn')]}}}\n"})
-    assert [diagnostic.rule for diagnostic in diagnostics if diagnostic.location.startswith("r0.res")] == [
-        "drbd-not-connected"
-    ]
 
 
 def test_pacemaker_on_cman_is_one_cluster():

@@ -16,7 +16,6 @@ from fenceline.config.adopt.running_state import as_running
 from fenceline.config.adopt.saved_state import without_saved_state
 from fenceline.config.convert.cluster_conf_cib import untranslated_attributes
 from fenceline.config.formats.cluster_conf import differing_fence_actions
-from fenceline.config.lint.booth.tickets import booth_files
 from fenceline.config.lint.diagnostic import Diagnostic
 from fenceline.config.source.allow_lists import check_names
 from fenceline.config.source.equivalent_cib import with_cluster_conf_cib
@@ -119,8 +118,11 @@ def _record_other_files(config: SourceConfig, dispositions: Dispositions) -> Non
             dispositions.record(file.name, "translated", "Corosync replaces this membership layer")
     for other in config.other_corosync:
         dispositions.record(other.source.name, "ignored", "every member runs the first corosync.conf")
-    for booth, _, _ in booth_files(config):
-        dispositions.record(booth.name, "left out", "booth is not run: there is only one site, and it has all tickets")
+    for file in config.service_files:
+        if all(re.search(rf"(?m)^[ \t]*{key}[ \t]*=", file.source.text) for key in ("site", "ticket")):
+            dispositions.record(
+                file.name, "left out", "booth is not run: there is only one site, and it has all tickets"
+            )
 
 
 def _locks_setup(config: SourceConfig, topology: Topology) -> Iterator[str]:

@@ -5,9 +5,6 @@ from __future__ import annotations
 import ipaddress
 import re
 
-#: %name%, <name>, @name@, __name__, UPPER_CASE or $name
-_PLACEHOLDER = re.compile(r"%\w+%|<[^>]+>|@\w+@|__\w+__|[A-Z]{3,}(_[A-Z]+)*\b|\$")
-
 
 def is_address(text: str) -> bool:
     """Return whether ``text`` is an IP address."""

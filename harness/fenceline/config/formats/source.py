@@ -6,7 +6,7 @@ import re
 from collections.abc import Iterable, Iterator, Sequence
 from contextlib import contextmanager
 from dataclasses import dataclass, field
-from pathlib import Path, PurePosixPath
+from pathlib import PurePosixPath
 
 from fenceline.config.formats.limits import MAX_FILE_BYTES, MAX_LINES, MIB, Allowance, InputLimitError
 from fenceline.core.errors import FencelineError
@@ -163,25 +163,10 @@ def find_included(pattern: str, parent: Source, sources: Sequence[Source]) -> li
     return []
 
 
-def read_source(path: str) -> Source:
-    """Read the file at ``path``.
+def decode_source(path: str, raw: bytes) -> Source:
+    """Decode ``raw``, the content of ``path``.
 
     The file must be UTF-8 or UTF-16, except that comments may contain any bytes and XML may declare another encoding.
-
-    Raises:
-        FencelineError: If the file is unreadable, a template, or not text.
-    """
-    _reject_template(path)
-    try:
-        with Path(path).open("rb") as file:
-            raw = file.read(MAX_FILE_BYTES + 1)
-    except OSError as error:
-        raise FencelineError(f"{path}: {error.strerror}") from error
-    return decode_source(path, raw)
-
-
-def decode_source(path: str, raw: bytes) -> Source:
-    """Decode ``raw``, the content of ``path``; see ``read_source``.
 
     Raises:
         FencelineError: If the file is a template, not text, or larger than ``MAX_FILE_BYTES``.

@@ -73,12 +73,6 @@ def floating_addresses(config: SourceConfig) -> set[str]:
     return addresses - {""}
 
 
-def listen_addresses(line: str) -> list[str]:
-    """Return the listen addresses that a line of an application's configuration sets."""
-    match = LISTEN_DIRECTIVE.match(line) or re.match(r"\s*interfaces\s*=(.*)", line)
-    return IPV4_ADDRESS.findall(match[1]) if match else []
-
-
 def node_addresses(config: SourceConfig) -> set[str]:
     """Return the nodes' fixed addresses, as far as the input files name them."""
     addresses = {

@@ -23,23 +23,6 @@ def mounted_devices(config: SourceConfig) -> Iterator[tuple[str, str, str]]:
             yield device, fstype, location
 
 
-def mount_points(config: SourceConfig) -> set[str]:
-    """Return the mount points of all cluster-managed file systems, without trailing slashes."""
-    directories = {
-        resource.value("directory")
-        for resource in (config.cib.resources if config.cib else ())
-        if resource.type == "Filesystem"
-    }
-    directories |= {
-        token.split("::")[2]
-        for _, token in haresources_tokens(config)
-        if token.startswith("Filesystem::") and token.count("::") > 1
-    }
-    if config.cluster_conf is not None:
-        directories |= {element.get("mountpoint") for element in config.cluster_conf[1].walk()}
-    return {directory.rstrip("/") for directory in directories} - {""}
-
-
 def haresources_tokens(config: SourceConfig) -> Iterator[tuple[str, str]]:
     """Return (``file:line``, token) for each token of each haresources file."""
     return (

@@ -256,11 +256,6 @@ def _transition_delay(config: SourceConfig) -> BudgetTerm:
     return _property_term(config, "transition-delay", "crmd-transition-delay")
 
 
-def fencing_terms(config: CibConfig) -> list[BudgetTerm]:
-    """Return the waits and actions that make up the fencing of a real server."""
-    return [term for term in _fencing_terms(config, REAL_SERVERS) if term.seconds]
-
-
 def _fencing_terms(config: CibConfig, durations: Durations) -> Iterator[BudgetTerm]:
     devices = config.cib.devices
     if not devices:

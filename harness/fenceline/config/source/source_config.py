@@ -153,11 +153,6 @@ class SourceConfig:
         return {name.lower() for name in (*names, *corosync_names) if name}
 
     @property
-    def node_files(self) -> list[tuple[str, InputFile]]:
-        """(node name, file) for each of ``service_files`` that belongs to a particular node."""
-        return [(file.node, file) for file in self.service_files if file.node]
-
-    @property
     def unread_statements(self) -> dict[str, str]:
         """{location: the input's text} for the crm statements and pcs commands in ``unread``."""
         statements = _statements(self.cib.source) if self.cib is not None and self.unread else {}

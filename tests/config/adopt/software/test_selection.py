@@ -253,14 +253,9 @@ WRONG = [
     ("custom-agent-parameter-mismatch", "own", {"crm.txt": [("datadir=/srv/www/t", "port=7420§")]}),
     ("custom-agent-wrong-exit-code", "own", {"tariffd": [("|| return $OCF_NOT_RUNNING", "|| return 1§")]}),
     ("custom-agent-wrong-exit-code", "own", {"tariffd": [("&& return $OCF_SUCCESS", "&& return $OCF_ERR_GENERIC§")]}),
-    ("custom-agent-misspelt", "own", {"crm.txt": [("ocf:acme:tariffd", "ocf:acme:tarifd§")]}),
     ("data-not-on-shared-storage", "own", {"crm.txt": [("/srv/www/t", "/var/lib/t§")]}),
     ("promotable-database-settings", "paf", {"paf.sh": [(" notify=true", "§")]}),
     ("order-without-promote", "paf", {"paf.sh": [("order promote", "order start§")]}),
-    ("postgresql-replication-source", "paf", {"b/postgresql.conf": [("host=10.1.4.80", "host=10.1.1.1§")]}),
-    ("postgresql-replication-source", "paf", {"b/postgresql.conf": [("host=10.1.4.80", "host=10.1.4.8§")]}),
-    ("postgresql-replication-source", "paf", {"b/postgresql.conf": [("= replica", "= minimal§")]}),
-    ("postgresql-replication-source", "paf", {"b/postgresql.conf": [("= 5432", "= 5433"), ("host", "§host")]}),
     ("postgresql-application-name", "paf", {"b/postgresql.conf": [("name=b", "name=a§")]}),
     ("postgresql-application-name", "paf", {"b/postgresql.conf": [(" application_name=b", "§")]}),
     (
@@ -271,15 +266,8 @@ WRONG = [
             for name, most in (("a", "300"), ("b", "100§"))
         },
     ),
-    ("drbd-not-connected", "drbd9", {"r0.res": [("node-id 2", "node-id 1§")]}),
-    ("drbd-not-connected", "drbd9", {"r0.res": [("hosts a b c", "hosts a b§")]}),
-    ("drbd-not-connected", "drbd9", {"r0.res": [("hosts a b c", "hosts a b d§")]}),
     ("drbd-not-fenced", "drbd9", {"r0.res": [("quorum majority", "quorum off§")]}),
     ("drbd-clone", "drbd9", {"setup.sh": [("clone-max=3", "clone-max=2§")]}),
-    ("oracle-listener-mismatch", "oracle", {"ora.sh": [("oralsnr sid=ORCL", "oralsnr sid=ORLC§")]}),
-    ("oracle-listener-mismatch", "oracle", {"ora.sh": [("oracle sid=ORCL home=/u01", "oracle sid=ORCL home=/opt§")]}),
-    ("oracle-listener-mismatch", "oracle", {"ora.sh": [("listener=L_ORCL", "listener=L_ORLC§")]}),
-    ("oracle-listener-mismatch", "oracle", {"listener.ora": [("NAME = ORCL", "NAME = PROD§")]}),
     ("listens-on-wrong-address", "oracle", {"listener.ora": [("10.1.4.80", "10.1.1.1§")]}),
     ("volume-not-active", "oracle", {"ora.sh": [("lvname=home", "lvname=hoem§")]}),
     (
@@ -314,27 +302,6 @@ WRONG = [
             ]
         },
     ),
-    ("bundle-network", "bundle", {"cib.xml": [('ip-range-start="10.1.4.101"', '§host-netmask="24"')]}),
-    ("bundle-network", "bundle", {"cib.xml": [('ip-range-start="10.1.4.101"', '§ip-range-start="10.1.4.79"')]}),
-    ("remote-node-address-conflict", "bundle", {"cib.xml": [('value="far.example.com"', '§value="b"')]}),
-    (
-        "remote-node-address-conflict",
-        "bundle",
-        {
-            "cib.xml": [
-                ("a b c far", "a b c far near"),
-                (
-                    "<bundle",
-                    (
-                        '<primitive id="near" class="ocf" provider="pacemaker" type="remote"><instance_attributes '
-                        'id="n">\n'
-                        '<nvpair id="n1" name="server" value="far.example.com"/>§</instance_attributes>\n'
-                        '<operations><op id="no" name="monitor" interval="60s"/></operations></primitive>\n<bundle'
-                    ),
-                ),
-            ]
-        },
-    ),
     (
         "node-without-fence-device",
         "bundle",
@@ -366,11 +333,6 @@ WRONG = [
         "bundle",
         {"cib.xml": [('value="unfencing"', 'value=""'), ('<primitive id="f"', '§<primitive id="f"')]},
     ),
-    ("booth-differs", "geo", {"b/booth.conf": [("acquire-after = 60", "acquire-after = 90§")]}),
-    ("booth-differs", "geo", {"b/booth.conf": [("10.2.4.70", "10.2.4.7§")]}),
-    ("booth-resource-misconfigured", "geo", {"crm.txt": [("Mandatory: geo g", "Mandatory: g geo§")]}),
-    ("booth-resource-misconfigured", "geo", {"crm.txt": [("config=booth", "config=geo§")]}),
-    ("ticket-unknown", "geo", {f"{site}/booth.conf": [("runnable web", "runnable wbe§")] for site in "ab"}),
     ("vm-managed-twice", "guests", {"crm.txt": [("vm/2.xml", "vm/1.xml§")]}),
     ("parameter-missing", "guests", {"crm.txt": [("v2 @vm", "v2 @vms§")]}),
     ("parameter-missing", "guests", {"crm.txt": [(" directory=/srv/vm", "§")]}),
@@ -384,39 +346,19 @@ WRONG = [
         "guests",
         {"crm.txt": [("cl-store ( v1 v2 )", "cl-store v1"), ("colocation on", "§colocation on")]},
     ),
-    ("date-spec-never-matches", "guests", {"crm.txt": [("hours=0-5", "hours=22-5§")]}),
     ("constraint-unknown-reference", "guests", {"crm.txt": [("eq two", "eq tow§")]}),
     ("undefined-node-attribute", "guests", {"crm.txt": [("name=up", "name=link§")]}),
     ("ping-ineffective", "guests", {"crm.txt": [("clone cl-up up\n", ""), ("primitive up", "§primitive up")]}),
     ("ping-ineffective", "guests", {"crm.txt": [("up eq 0", "up eq 1§")]}),
     ("fencing-level-invalid", "guests", {"crm.txt": [("attr:rack=b b", "attr:rack=c b§")]}),
     ("fencing-level-invalid", "guests", {"crm.txt": [("rack=a\nnode 3", "rack=b§\nnode 3")]}),
-    ("alert-path-not-found", "guests", {"crm.txt": [("/usr/local/bin/tell.sh", "/usr/bin/tell.sh§")]}),
-    ("sap-or-iscsi-parameter-mismatch", "sap", {"crm.txt": [("profile/HA1_ERS10_b", "profile/HA1_ASCS00_a§")]}),
     ("undefined-node-attribute", "sap", {"crm.txt": [("ers_HA1", "ers_HA2§")]}),
-    ("systemd-unit-misspelt", "sap", {"crm.txt": [("systemd:export", "systemd:exports§")]}),
-    ("systemd-unit-misspelt", "sap", {"export.timer": [("export.service", "exprot.service§")]}),
     ("sbd-watchdog-timeout", "diskless", {"setup.sh": [("timeout=20", "timeout=8§")]}),
     ("short-timeout", "hana", {"crm.txt": [("op start timeout=3600", "op start timeout=60§")]}),
-    ("sap-or-iscsi-parameter-mismatch", "hana", {"crm.txt": [("SAPHana params SID=HA1", "SAPHana params SID=HA2§")]}),
     ("vip-colocated-with-unpromoted", "hana", {"crm.txt": [("db:Promoted", "db:Unpromoted§")]}),
-    (
-        "load-balancer-probe-not-colocated",
-        "hana",
-        {
-            "crm.txt": [
-                ("group front ip probe\n", ""),
-                ("with 2000: front", "with 2000: ip"),
-                ("primitive probe", "§primitive probe"),
-            ]
-        },
-    ),
     ("negative-stickiness", "hana", {"crm.txt": [("stickiness=100", "stickiness=-100§")]}),
-    ("ctdb-recovery-lock-not-shared", "ctdb", {"setup.sh": [("lock=/srv/x/", "lock=/var/lib/§")]}),
     ("galera-missing-members", "ctdb", {"galera.cnf": [("a,b,c", "a,b,d§")]}),
     ("galera-missing-members", "ctdb", {"setup.sh": [("gcomm://a,b,c", "gcomm://a,b§")]}),
-    ("multipath-duplicate-entry", "ctdb", {"multipath.conf": [("36000002", "36000001§")]}),
-    ("group-name-misspelt", "oracle", {"ora.sh": [("10.1.4.80 --group oracl", "10.1.4.80 --group orcal§")]}),
     # a name that is misspelled in one place is reported once
     (
         "constraint-unknown-reference",

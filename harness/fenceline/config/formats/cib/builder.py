@@ -37,7 +37,6 @@ class CibBuilder:
 
     def __init__(self) -> None:
         self.root = Element("configuration", {}, 1)
-        self.constraint_count = 0
 
     def section(self, tag: str) -> Element:
         """Return the section ``tag``, creating it if necessary."""
@@ -63,7 +62,6 @@ class CibBuilder:
 
     def constraint(self, tag: str, name: str, line: int, **attributes: str) -> Element:
         """Add a constraint. An empty ``name`` is replaced by a generated id."""
-        self.constraint_count += 1
         xml_attributes = {key.replace("_", "-"): value for key, value in attributes.items() if value}
         return add_element(self.section("constraints"), tag, line, id=name or f"of line {line}", **xml_attributes)
 

@@ -1,11 +1,10 @@
-"""Rules for missing and misspelt attributes in cluster.conf."""
+"""Rule for missing attributes in cluster.conf."""
 
 from __future__ import annotations
 
 from collections.abc import Iterator
 
 from fenceline.config.formats.cluster_conf import is_flag_set
-from fenceline.config.formats.typos import intended_name
 from fenceline.config.lint.diagnostic import SHOWN_BY_POWER_LOSS, Diagnostic, diagnostic_at, rule
 from fenceline.config.source.source_config import SourceConfig
 
@@ -19,30 +18,6 @@ _REQUIRED_ATTRIBUTES = {
     "ip": ("address",),
     "lvm": ("vg_name",),
     "nfsclient": ("target",),
-}
-#: The valid attributes of each cluster.conf element.
-_ATTRIBUTES_BY_TAG = {
-    name: tokens.split()
-    for name, tokens in {
-        "cluster": "name alias config_version",
-        "cman": """two_node expected_votes quorum_dev_poll broadcast transport port
-        cluster_id keyfile upgrading disallowed shutdown_timeout ccsd_poll debug""",
-        "totem": """token consensus join token_retransmits_before_loss_const token_retransmit hold fail_recv_const
-            secauth
-        rrp_mode rrp_problem_count_timeout rrp_problem_count_threshold keyfile version interface vsftype netmtu
-        max_messages window_size miss_count_const""",
-        "clusternode": "name nodeid votes weight nofence",
-        "fence_daemon": "post_join_delay post_fail_delay clean_start override_path override_time skip_undefined",
-        "failoverdomain": "name ordered restricted nofailback",
-        "failoverdomainnode": "name priority",
-        "service": """name domain autostart exclusive recovery max_restarts restart_expire_time depend depend_mode
-        hardrecovery nfslock nfs_client_cache priority ref""",
-        "vm": """name domain autostart exclusive recovery max_restarts restart_expire_time migrate path use_virsh
-            xmlfile
-        depend depend_mode hypervisor hypervisor_uri migration_uri migration_mapping migrate_options snapshot
-        status_program tunnelled no_kill ref""",
-        "ip": "address family monitor_link nfslock sleeptime disable_rdisc prefer_interface nfsrestart ref",
-    }.items()
 }
 
 
@@ -90,22 +65,3 @@ def check_required_attributes(config: SourceConfig, _budget: float) -> Iterator[
                     "service from leaving its node"
                 ),
             )
-
-
-@rule("cman-unknown-attribute", "cluster.conf(5); ccs_config_validate(8)", SHOWN_BY_POWER_LOSS)
-def check_cman_attributes(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
-    """An attribute in cluster.conf is misspelt."""
-    if config.cluster_conf is None:
-        return
-    source, root = config.cluster_conf
-    for element in root.walk():
-        for attribute in element.attributes if element.tag in _ATTRIBUTES_BY_TAG else ():
-            intended = intended_name(attribute, _ATTRIBUTES_BY_TAG[element.tag])
-            if intended and intended not in element.attributes:
-                yield diagnostic_at(
-                    source.at(element.line),
-                    message=(
-                        f"<{element.tag}> has no attribute {attribute} (did you mean {intended}?): cman does not "
-                        "start, or ignores it"
-                    ),
-                )

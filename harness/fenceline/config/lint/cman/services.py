@@ -43,7 +43,7 @@ def cman_services(config: SourceConfig, budget: float) -> Iterator[Diagnostic]:
                 for diagnostic in RULES[name](translated, budget)
                 if name != "fence-targets-swapped" or not wrong_bmc_locations
             )
-        yield from run_group_rules(config, translated, budget)
+        yield from run_group_rules(translated, budget)
 
 
 @rule("cman-unknown-resource", "Red Hat, Cluster Administration (RHEL 6), HA services: ref", SHOWN_BY_POWER_LOSS)
@@ -94,33 +94,3 @@ def check_cman_service_recovery(config: SourceConfig, _budget: float) -> Iterato
                     "whole cluster starts"
                 ),
             )
-
-
-@rule(
-    "cman-wrong-listen-address",
-    "Red Hat, Cluster Administration (RHEL 6), HA resource parameters: listen_address",
-    SHOWN_BY_POWER_LOSS,
-)
-def check_cman_listen_address(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
-    """An rgmanager resource listens on an address that does not belong to its service."""
-    if config.cluster_conf is None:
-        return
-    source, root = config.cluster_conf
-    for block, service in ((rm, element) for rm in root.all("rm") for element in rm.all("service")):
-        known = shared_resources(block)
-        ip_resources = [resource for resource in service.walk() if resource.tag == "ip"]
-        service_addresses = {
-            (resource.get("ref") or resource.get("address")).partition("/")[0] for resource in ip_resources
-        }
-        if any(resource.get("ref") and ("ip", resource.get("ref")) not in known for resource in ip_resources):
-            continue  # cman-unknown-resource reports this
-        for resource in service.walk():
-            address = resource.get("listen_address")
-            if address and service_addresses and address not in service_addresses and address != "0.0.0.0":
-                yield diagnostic_at(
-                    source.at(resource.line),
-                    message=(
-                        f"{resource.get('name')}: listen_address {address} is not an address of this service "
-                        f"({', '.join(sorted(service_addresses))}): it does not start"
-                    ),
-                )

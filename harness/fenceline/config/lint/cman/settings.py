@@ -167,44 +167,6 @@ def check_unfence_missing(config: SourceConfig, _budget: float) -> Iterator[Diag
         )
 
 
-@rule(
-    "cman-storage-path-not-fenced",
-    "Red Hat, Cluster Administration (RHEL 6), fabric fencing with redundant paths",
-    SHOWN_BY_PARTITION,
-)
-def check_unfenced_path(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
-    """Unfencing opens a storage path that fencing does not close."""
-    source, elements = _elements(config)
-    nodes = [element for element in elements if element.tag == "clusternode"]
-    fenced_ports = {port for node in nodes for port in _ports(node, "fence")}
-    for node in nodes:
-        opened, closed = _ports(node, "unfence"), _ports(node, "fence")
-        left_open = opened.keys() - fenced_ports  # Another rule reports a port that belongs to another node.
-        methods = [method for port, method in closed.items() if port in opened]
-        if left_open and methods:
-            description = " and ".join(f"{port} of {name}" for name, port in sorted(left_open))
-            yield diagnostic_at(
-                *(source.at(element.line) for element in (methods[0], *methods[0].all("device"))),
-                message=(
-                    f"{node.get('name')}: <unfence> opens port {description}, but no fence method closes it: a lost "
-                    "node keeps writing through that path"
-                ),
-            )
-
-
-def _ports(node: Element, tag: str) -> dict[tuple[str, str], Element]:
-    """Return ``{(device, port): method}`` for the node's ``fence`` or ``unfence`` section.
-
-    A device outside any method maps to the section itself.
-    """
-    return {
-        (device.get("name"), device.get("port") or device.get("plug")): outer
-        for block in node.all(tag)
-        for outer in (*block.all("method"), block)
-        for device in outer.all("device")
-    }
-
-
 #: Resources that run an application, and resources that provide its storage.
 _APPLICATION_TAGS = frozenset(
     {
@@ -399,24 +361,6 @@ def check_service_storage(config: SourceConfig, _budget: float) -> Iterator[Diag
                             f'ref="{volume_groups[group].get("name")}"/>: nothing activates the volume group for it'
                         ),
                     )
-
-
-@rule("cman-fsid-twice", "exports(5): fsid", SHOWN_BY_POWER_LOSS)
-def check_duplicate_fsid(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
-    """Two file systems have the same NFS fsid."""
-    source, elements = _elements(config)
-    seen: dict[str, Element] = {}
-    for element in (element for element in elements if element.tag in ("fs", "clusterfs") and element.get("fsid")):
-        first = seen.setdefault(element.get("fsid"), element)
-        if first is not element and element.get("device") != first.get("device"):
-            yield diagnostic_at(
-                source.at(element.line),
-                source.at(first.line),
-                message=(
-                    f"{element.get('name')} and {first.get('name')} both have the fsid {element.get('fsid')}: "
-                    "clients confuse them after a failover"
-                ),
-            )
 
 
 @rule("cman-duplicate-vm-uuid", "fence_vmware_soap(8): uuid, port", SHOWN_BY_POWER_LOSS)

@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-import ipaddress
-import re
 from collections.abc import Iterator
 from itertools import combinations
 
@@ -11,17 +9,13 @@ from fenceline.config.formats.blocks import Directive
 from fenceline.config.formats.cib.view import natural_number
 from fenceline.config.lint.diagnostic import (
     SHOWN_BY_LINK_LOSS,
-    SHOWN_BY_PARTITION,
     SHOWN_BY_POWER_LOSS,
     Diagnostic,
-    cib_rule,
     diagnostic_at,
     rule,
 )
-from fenceline.config.source.source_config import CibConfig, SourceConfig, interfaces_of, nodes_of
+from fenceline.config.source.source_config import SourceConfig, interfaces_of, nodes_of
 
-#: Name prefixes of cloud agents, such as awsvip and fence_gce.
-_CLOUD_AGENT = re.compile(r"(fence_)?(aws|azure|gce|gcp|aliyun|ec2)")
 _DEFAULT_MCASTPORT = "5405"
 
 
@@ -32,54 +26,6 @@ def _links(config: SourceConfig) -> list[Directive]:
 def _value(link: Directive, name: str) -> str:
     directive = link.last(name, f"{name}:")
     return directive.value if directive is not None else ""
-
-
-@rule("corosync-multicast-invalid", "corosync.conf(5), interface: mcastaddr, ttl", SHOWN_BY_PARTITION)
-def check_multicast_address(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
-    """The multicast address is not a multicast group, or the TTL keeps messages on the node."""
-    if config.corosync is None:
-        return
-    for link in _links(config):
-        group = _value(link, "mcastaddr")
-        try:
-            is_group = not group or ipaddress.ip_address(group).is_multicast
-        except ValueError:
-            continue  # another rule reports invalid addresses
-        if not is_group:
-            yield diagnostic_at(
-                config.corosync.at_key(link, "mcastaddr"),
-                message=(
-                    f"{group} is not a multicast address (224.0.0.0 to 239.255.255.255): the nodes cannot hear each "
-                    "other"
-                ),
-            )
-        if _value(link, "ttl") == "0":
-            yield diagnostic_at(
-                config.corosync.at_key(link, "ttl"),
-                message="ttl is 0: messages never leave the node, so the nodes cannot hear each other",
-            )
-
-
-@cib_rule(
-    "multicast-in-a-cloud",
-    "Azure, AWS, Google Cloud: virtual networks carry no multicast; corosync.conf(5), transport",
-    SHOWN_BY_PARTITION,
-)
-def check_multicast_in_cloud(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
-    """Corosync uses multicast in a cloud, whose networks carry only unicast."""
-    transport = config.corosync.last("totem", "transport") if config.corosync else None
-    if (
-        transport is not None
-        and transport.value.lower() == "udp"
-        and any(_CLOUD_AGENT.match(primitive.type) for primitive in config.cib.primitives)
-    ):
-        yield diagnostic_at(
-            transport.location,
-            message=(
-                "transport udp uses multicast, which cloud networks do not carry: the nodes cannot hear each other. "
-                "Use udpu or knet"
-            ),
-        )
 
 
 @rule(

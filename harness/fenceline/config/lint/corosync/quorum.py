@@ -5,8 +5,6 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from fenceline.config.formats.blocks import Directive
-from fenceline.config.formats.notes import NoteCollector
-from fenceline.config.formats.pcs.script import parse_pcs
 from fenceline.config.lint.diagnostic import (
     SHOWN_BY_LINK_LOSS,
     SHOWN_BY_NOTHING,
@@ -258,53 +256,6 @@ def check_identical_copies(config: SourceConfig, _budget: float) -> Iterator[Dia
             config.corosync.source.at(min(number, len(first_lines))),
             message=f"{other.source.name} and {config.corosync.source.name} differ",
         )
-
-
-@rule("pcs-setup-address-mismatch", "pcs(8), cluster setup: it writes corosync.conf", SHOWN_BY_NOTHING)
-def check_setup_script(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
-    """A pcs setup script and corosync.conf give a node different addresses."""
-    if config.corosync is None:
-        return
-    scripts = [file for file in config.files if file.kind == "pcs" and file.source is not config.corosync.source]
-    for script in scripts:
-        _, setup = parse_pcs(NoteCollector(), script.source)
-        configured, scripted = (_nodes_by_name(root) for root in (config.corosync.root, setup)) if setup else ({}, {})
-        for name in configured.keys() & scripted.keys():
-            configured_addresses, scripted_addresses = (
-                _ring_addresses(nodes[name]) for nodes in (configured, scripted)
-            )
-            if configured_addresses and scripted_addresses and configured_addresses != scripted_addresses:
-                culprit = next(
-                    (
-                        directive
-                        for directive in configured[name].body or ()
-                        if directive.value in configured_addresses - scripted_addresses
-                    ),
-                    configured[name],
-                )
-                yield diagnostic_at(
-                    config.corosync.at(culprit),
-                    script.source.at(scripted[name].line),
-                    message=(
-                        f"{name} has "
-                        f"{', '.join(sorted(configured_addresses - scripted_addresses)) or 'fewer addresses'} here, "
-                        f"but {', '.join(sorted(scripted_addresses - configured_addresses)) or 'fewer addresses'} in "
-                        "the setup script"
-                    ),
-                )
-
-
-def _nodes_by_name(root: Directive) -> dict[str, Directive]:
-    return {
-        name.value: node
-        for block in root.all("nodelist")
-        for node in block.all("node")
-        if (name := node.last("name", "name:"))
-    }
-
-
-def _ring_addresses(node: Directive) -> set[str]:
-    return {directive.value for directive in node.body or () if directive.name.startswith("ring")}
 
 
 def _shared_settings(file: BlockFile) -> list[object]:

@@ -1,16 +1,14 @@
-"""Rules for DRBD resources: devices, addresses, connections and split-brain recovery."""
+"""Rules for DRBD resources: devices, addresses and split-brain recovery."""
 
 from __future__ import annotations
 
 import re
 from collections.abc import Iterator
-from itertools import combinations
 
 from fenceline.config.formats.blocks import Directive
 from fenceline.config.formats.cib.view import short_name
 from fenceline.config.formats.corosync import ring_addresses
 from fenceline.config.formats.drbd import device_paths
-from fenceline.config.lint.addresses import floating_addresses
 from fenceline.config.lint.diagnostic import (
     SHOWN_BY_POWER_LOSS,
     SHOWN_BY_REJOIN,
@@ -261,64 +259,6 @@ def _ip_address(address: Directive) -> str:
 
 
 @rule(
-    "drbd-obsolete-fence-peer-script",
-    "drbd-utils, scripts/crm-fence-peer.sh: it reads the disks' states in /proc/drbd, where DRBD 9 has none",
-    SHOWN_BY_REPLICATION_LOSS,
-)
-def check_fence_peer_script(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
-    """DRBD 9 uses the fence-peer handler of DRBD 8.4, which always fails."""
-    locations: dict[str, list[str]] = {}
-    for resource in drbd_resources(config):
-        if resource.value(("net", "disk"), "fencing") not in ("resource-only", "resource-and-stonith"):
-            continue  # The handler is never called.
-        is_drbd9 = any(True for on in resource.block.all("on") for _ in on.all("node-id")) or any(
-            True for _ in resource.block.all("connection-mesh")
-        )
-        for file, directive in resource.all(("handlers",), "fence-peer")[-1:] if is_drbd9 else ():
-            if re.search(r"/crm-fence-peer\.sh\b", directive.value):
-                locations.setdefault(file.at(directive), []).append(resource.block.value)
-    for location, names in locations.items():
-        yield diagnostic_at(
-            location,
-            message=(
-                f"{', '.join(names)}: crm-fence-peer.sh is for DRBD 8.4, but this is DRBD 9: it finds no disk states "
-                "and bans no node; use crm-fence-peer.9.sh"
-            ),
-        )
-
-
-@rule(
-    "drbd-stacked-resource-invalid",
-    "DRBD user's guide, Creating a three-node setup: stacked-on-top-of, address",
-    SHOWN_BY_POWER_LOSS,
-)
-def check_stacked_resource(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
-    """A stacked DRBD resource has an undefined lower resource, or an address that does not fail over."""
-    known = [resource.block.value for resource in drbd_resources(config)]
-    floating = floating_addresses(config)
-    for resource in drbd_resources(config):
-        for block in resource.block.all("stacked-on-top-of"):
-            address = block.last("address")
-            ip = _ip_address(address) if address else ""
-            if block.value not in known:
-                yield diagnostic_at(
-                    resource.file.at(block),
-                    message=(
-                        f"{resource.block.value}: the resource {block.value} is not defined (defined: "
-                        f"{', '.join(name for name in known if name != resource.block.value)})"
-                    ),
-                )
-            elif address and floating and ip and ip not in floating:
-                yield diagnostic_at(
-                    resource.file.at(address),
-                    message=(
-                        f"{resource.block.value}: {ip} is not a floating address ({', '.join(sorted(floating))}): "
-                        "the third site is disconnected after a failover"
-                    ),
-                )
-
-
-@rule(
     "drbd-backing-disk-used-directly",
     "DRBD user's guide: a file system is made and mounted on the DRBD device",
     SHOWN_BY_REPLICATION_LOSS,
@@ -363,59 +303,5 @@ def check_backing_disk_unused(config: SourceConfig, _budget: float) -> Iterator[
                 message=(
                     f"{device} is used directly, but is the backing disk of the DRBD resource {disks[device]}: its "
                     "writes are not replicated to the other node"
-                ),
-            )
-
-
-@rule("drbd-not-connected", "drbd.conf(5), DRBD 9: node-id, connection-mesh, connection", SHOWN_BY_POWER_LOSS)
-def check_connections(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
-    """DRBD 9 hosts have duplicate node ids, or a connection is missing or names an unknown host."""
-    # Stacked resources are connected through the hosts of their lower resources.
-    for resource in (resource for resource in drbd_resources(config) if not resource.is_stacked):
-        hosts = {
-            short_name(host_name): on
-            for on in resource.block.all("on")
-            if on.body is not None
-            for host_name in on.words[1:]
-        }
-        seen: dict[str, Directive] = {}
-        for on in hosts.values():
-            directive = on.last("node-id")
-            if directive is not None and (first := seen.setdefault(directive.value, directive)) is not directive:
-                yield diagnostic_at(
-                    resource.file.at(directive),
-                    resource.file.at(first),
-                    message=(
-                        f"{resource.block.value}: two nodes have the node-id {directive.value}: drbdadm rejects the "
-                        "resource"
-                    ),
-                )
-        meshes = [directive for mesh in resource.block.all("connection-mesh") for directive in mesh.all("hosts")]
-        connections = [(directive, list(map(short_name, directive.words[1:]))) for directive in meshes]
-        connections += [(connection, _connection_hosts(connection)) for connection in resource.block.all("connection")]
-        for directive, names in connections:
-            unknown = [name for name in names if name not in hosts]
-            # The rule drbd-hosts reports a host section whose name differs from the member's.
-            if unknown and not (set(unknown) <= set(config.members) and set(hosts) - set(config.members)):
-                yield diagnostic_at(
-                    resource.file.at(directive),
-                    message=(
-                        f"{resource.block.value}: {', '.join(unknown)} has no host section (found: "
-                        f"{', '.join(hosts)}): drbdadm rejects the resource"
-                    ),
-                )
-        if len(hosts) < 3 or any(set(names) - hosts.keys() for _, names in connections):
-            continue
-        missing = [
-            f"{left} and {right}"
-            for left, right in combinations(hosts, 2)
-            if not any({left, right} <= set(names) for _, names in connections)
-        ]
-        if missing:
-            yield diagnostic_at(
-                *(resource.file.at(directive) for directive, _ in connections or [(resource.block, [])]),
-                message=(
-                    f"{resource.block.value}: no connection between {', '.join(missing)}: writes on one never reach "
-                    "the other"
                 ),
             )

@@ -386,18 +386,3 @@ def check_test_only_stonith(config: SourceConfig, _budget: float) -> Iterator[Di
                             "only"
                         ),
                     )
-
-
-@rule("heartbeat-auth", "authkeys(5): crc is no authentication", SHOWN_BY_LINK_LOSS)
-def heartbeat_auth(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
-    """authkeys uses crc, which does not authenticate, or lacks a key."""
-    for file in config.authkeys:
-        for line, tokens in file.lines:
-            if len(tokens) == 2 and tokens[1] in ("md5", "sha1") and tokens[0].isdecimal():
-                yield diagnostic_at(file.at(line), message=f"{tokens[1]} has no key: Heartbeat does not start")
-            if len(tokens) > 1 and tokens[1] == "crc":
-                yield diagnostic_at(
-                    file.at(line),
-                    message="crc does not authenticate: any host on the network can impersonate a node",
-                    is_note=True,
-                )

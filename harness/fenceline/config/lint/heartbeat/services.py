@@ -18,4 +18,4 @@ from fenceline.config.source.source_config import SourceConfig
 def heartbeat_services(config: SourceConfig, budget: float) -> Iterator[Diagnostic]:
     """An application's own files do not match the haresources line that starts it."""
     if config.haresources and config.cib is None:
-        yield from run_group_rules(config, with_haresources_cib(config), budget)
+        yield from run_group_rules(with_haresources_cib(config), budget)

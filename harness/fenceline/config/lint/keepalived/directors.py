@@ -84,27 +84,6 @@ def check_same_network(config: SourceConfig, _budget: float) -> Iterator[Diagnos
                 )
 
 
-@rule(
-    "keepalived-wrong-tracked-interface",
-    "keepalived.conf(5), track_interface: an interface that is down is a fault",
-    SHOWN_BY_POWER_LOSS,
-)
-def check_tracked_interface(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
-    """An instance tracks an interface whose naming scheme differs from that of its own, such as eth0 and ens3."""
-    for instance in (instance for peers in instances(config).values() for instance in peers):
-        prefix = _interface_prefix(instance.option("interface"))
-        for tracked in instance.block.inside("track_interface"):
-            if {prefix[:2], _interface_prefix(tracked.name)[:2]} == {"en", "et"}:
-                yield diagnostic_at(
-                    instance.file.at(tracked),
-                    message=(
-                        f"{instance.block.words[1]} runs on {instance.option('interface')}, but tracks "
-                        f"{tracked.name}: if that interface does not exist, the instance starts in the FAULT state "
-                        "and no node holds the addresses"
-                    ),
-                )
-
-
 @rule("keepalived-duplicate-address", "keepalived.conf(5), virtual_ipaddress", SHOWN_BY_REJOIN)
 def check_duplicate_address(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """Two VRRP instances of one director manage the same address."""
@@ -318,45 +297,5 @@ def check_script_commands(config: SourceConfig, _budget: float) -> Iterator[Diag
                     message=(
                         f"{file.basename} connects to port {port[1]}, but HAProxy listens on "
                         f"{', '.join(sorted(haproxy_ports))}: the check always fails"
-                    ),
-                )
-
-
-@rule("lvs-invalid-real-server", "keepalived.conf(5), virtual_server: lb_kind, real_server", SHOWN_BY_POWER_LOSS)
-def check_real_servers(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
-    """A real server is a duplicate or is the virtual server itself, or the directors forward differently."""
-    kinds: dict[tuple[str, ...], tuple[str, str]] = {}
-    for file in config.keepalived:
-        for server in file.root.all("virtual_server"):
-            seen: dict[tuple[str, ...], str] = {}
-            for real in server.all("real_server"):
-                location = file.at(real)
-                if real.words[1:2] == server.words[1:2]:
-                    yield diagnostic_at(
-                        location,
-                        message=(
-                            f"{' '.join(real.words)} is the virtual server itself: requests are forwarded in a loop"
-                        ),
-                    )
-                elif seen.setdefault(real.words, location) != location:
-                    yield diagnostic_at(
-                        location,
-                        seen[real.words],
-                        message=(
-                            f"{' '.join(real.words)} is listed twice: keepalived drops one entry, and the intended "
-                            "server gets no clients"
-                        ),
-                    )
-            method = server.last("lb_kind", "lvs_method")
-            kind, first_location = kinds.setdefault(
-                server.words, (method.value.upper() if method else "", file.at(method or server))
-            )
-            if method and kind != method.value.upper():
-                yield diagnostic_at(
-                    file.at(method),
-                    first_location,
-                    message=(
-                        f"{' '.join(server.words)}: this director uses {method.value}, but the other uses "
-                        f"{kind or 'no method'}: the real servers are set up for only one forwarding method"
                     ),
                 )

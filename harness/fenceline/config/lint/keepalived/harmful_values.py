@@ -18,33 +18,6 @@ _SLOW_ADVERT_S = 10.0  # the default is 1 s
 
 
 @rule(
-    "keepalived-no-gratuitous-arp",
-    "keepalived.conf(5): garp_master_repeat, vrrp_garp_master_repeat",
-    SHOWN_BY_POWER_LOSS,
-    severity="note",
-)
-def check_gratuitous_arp(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
-    """garp_master_repeat is 0, so keepalived before 2.0.7 sends no gratuitous ARP after a failover.
-
-    Since 2.0.7, keepalived treats 0 as 1.
-    """
-    for file in config.keepalived:
-        for directive in (
-            directive
-            for block in file.root.all("global_defs", "vrrp_instance")
-            for directive in block.all("garp_master_repeat", "vrrp_garp_master_repeat")
-        ):
-            if directive.value == "0":
-                yield diagnostic_at(
-                    file.at(directive),
-                    message=(
-                        f"{directive.name} is 0: keepalived before 2.0.7 does not announce the VIPs, so clients keep "
-                        "sending to the lost node"
-                    ),
-                )
-
-
-@rule(
     "keepalived-harmful-value",
     "keepalived.conf(5): interface, accept, advert_int, script, enable_script_security",
     SHOWN_BY_POWER_LOSS,

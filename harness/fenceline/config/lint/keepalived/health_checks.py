@@ -7,12 +7,9 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterator
-from pathlib import PurePosixPath
 
 from fenceline.config.formats.blocks import Directive
 from fenceline.config.formats.cib.values import parse_seconds
-from fenceline.config.formats.keepalived.preprocessor import misspelt_ids
-from fenceline.config.formats.typos import intended_name
 from fenceline.config.lint.addresses import floating_addresses, node_addresses
 from fenceline.config.lint.diagnostic import SHOWN_BY_KILL, SHOWN_BY_POWER_LOSS, Diagnostic, diagnostic_at, rule
 from fenceline.config.lint.keepalived.vrrp_instances import Instance, find_definition, find_script, instances
@@ -50,11 +47,6 @@ DAEMONS = (
     "caddy",
     "dnsdist",
     "kube-apiserver",
-)
-#: Matches a command that tests whether a process or unit runs, and captures its name.
-_PROCESS_LOOKUP = re.compile(
-    r"(?:killall\s+-0|pidof|pgrep(?:\s+-\S+)*|systemctl\s+(?:-\S+\s+)*(?:is-active|status)"
-    r"(?:\s+-\S+)*)\s+([\w.@-]+)"
 )
 #: Matches the ping command, but not a URL path or a database client's argument of that name.
 _PING_COMMAND = re.compile(
@@ -120,31 +112,6 @@ def check_probe_target(config: SourceConfig, _budget: float) -> Iterator[Diagnos
                     "master's service, so both checks fail together and neither director is preferred"
                 ),
             )
-
-
-@rule(
-    "keepalived-check-misspelt-process",
-    "killall(1), pidof(8); keepalived.conf(5), vrrp_track_process: process",
-    SHOWN_BY_KILL,
-    severity="warning",
-)
-def check_process_name(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
-    """A health check looks for a misspelt process name, so it always fails."""
-    for _, block, location, text in _check_commands(config):
-        names = (
-            _PROCESS_LOOKUP.findall(text)
-            if "process" not in block.name
-            else [PurePosixPath(word.strip("\"'")).name for word in text.split()[:1]]
-        )
-        for name in dict.fromkeys(unit.removesuffix(".service") for unit in names):
-            intended = intended_name(name, DAEMONS)
-            if intended and not intended.startswith(name):  # The unit of the process mariadbd is named mariadb.
-                yield diagnostic_at(
-                    location,
-                    message=(
-                        f"{block.value} looks for {name}, but the process is named {intended}: the check always fails"
-                    ),
-                )
 
 
 @rule(
@@ -260,22 +227,6 @@ def check_tracked_everywhere(config: SourceConfig, _budget: float) -> Iterator[D
                         "it takes or keeps the addresses while its service is down"
                     ),
                 )
-
-
-@rule(
-    "keepalived-unknown-config-id",
-    "keepalived.conf(5), conditional configuration: @config-id; keepalived -i",
-    SHOWN_BY_POWER_LOSS,
-    severity="warning",
-)
-def check_config_id(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
-    """A conditional line names a misspelt config id, so no director reads it."""
-    for file in config.files:
-        for name, (intended, line) in misspelt_ids(file.source.text).items() if file.kind == "keepalived.conf" else ():
-            yield diagnostic_at(
-                file.source.at(line),
-                message=f"@{name}: no director has this id (did you mean {intended}?): the line is never read",
-            )
 
 
 @rule(

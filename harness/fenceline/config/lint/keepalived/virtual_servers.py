@@ -6,7 +6,6 @@ A director is a node that runs keepalived.
 from __future__ import annotations
 
 import re
-from collections import Counter
 from collections.abc import Iterator
 
 from fenceline.config.formats.blocks import Directive
@@ -60,70 +59,6 @@ def check_quorum_and_sorry_server(config: SourceConfig, _budget: float) -> Itera
                     "down when it is needed"
                 ),
             )
-
-
-@rule("lvs-protocol-mismatch", "keepalived.conf(5), virtual_server: protocol", SHOWN_BY_POWER_LOSS)
-def check_virtual_server_protocol(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
-    """A virtual server for HTTP or SMTP uses UDP.
-
-    UDP is accepted if the same port is also served over TCP, as it is for HTTP/3.
-    """
-    tcp_servers = {
-        server.words
-        for _, server in _virtual_servers(config)
-        if not (protocol := server.last("protocol")) or protocol.value.upper() == "TCP"
-    }
-    for file, server in _virtual_servers(config):
-        protocol = server.last("protocol")
-        checks = {check.name for check in server.inside("real_server")}
-        if not protocol or protocol.value.upper() != "UDP" or server.words in tcp_servers:
-            continue
-        if checks & {"HTTP_GET", "SSL_GET", "SMTP_CHECK"}:
-            yield diagnostic_at(
-                file.at(protocol),
-                message=(
-                    f"{' '.join(server.words)}: the protocol is UDP, but its servers are checked over TCP: clients "
-                    "get no answer"
-                ),
-            )
-
-
-@rule("lvs-zero-weight", "keepalived.conf(5), real_server: weight", SHOWN_BY_REAL_SERVER_LOSS)
-def check_zero_weight(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
-    """A real server has weight 0 and gets no clients."""
-    for file, server in _virtual_servers(config):
-        real_servers = list(server.all("real_server"))
-        for real in real_servers:
-            if _weight(real) == 0 and any(map(_weight, real_servers)):
-                yield diagnostic_at(
-                    file.at(real.last("weight") or real),
-                    message=(
-                        f"{' '.join(real.words)} has weight 0 and gets no clients: the pool has one server fewer "
-                        "than it seems"
-                    ),
-                )
-
-
-@rule("lvs-check-port-differs", "keepalived.conf(5), real_server: connect_port", SHOWN_BY_REAL_SERVER_LOSS)
-def check_health_check_port(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
-    """One real server is checked on a different port than all the others."""
-    for file, server in _virtual_servers(config):
-        ports = [
-            next(filter(None, (check.last("connect_port") for check in real.body or ())), None)
-            for real in server.all("real_server")
-            if real.body is not None
-        ]
-        counts = Counter(port.value if port else "" for port in ports)
-        if len(ports) > 2 and len(counts) == 2 and min(counts.values()) == 1:
-            for directive in ports:
-                if directive is not None and counts[directive.value] == 1:
-                    yield diagnostic_at(
-                        file.at(directive),
-                        message=(
-                            f"connect_port is {directive.value}, but the other servers of {' '.join(server.words)} are "
-                            "checked on another port: this server is out of the pool, or stays in it when it is down"
-                        ),
-                    )
 
 
 @rule("lvs-check-wrong-server", "keepalived.conf(5), MISC_CHECK: misc_path; connect_ip", SHOWN_BY_REAL_SERVER_LOSS)
@@ -212,48 +147,6 @@ def virtual_servers_differ(config: SourceConfig, _budget: float) -> Iterator[Dia
                         f"{first_setting.value if first_setting else 'missing'} on the other director: the service "
                         "behaves differently after a failover"
                     ),
-                )
-
-
-@rule(
-    "real-server-answers-arp",
-    "LVS-HOWTO, LVS-DR: arp_ignore, arp_announce; ip_forward of a director",
-    SHOWN_BY_POWER_LOSS,
-)
-def real_server_answers_arp(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
-    """Real servers answer ARP requests for the VIP (DR, TUN), or the director does not forward (NAT)."""
-    kinds = {
-        method.value.upper()
-        for _, server in _virtual_servers(config)
-        if (method := server.last("lb_kind", "lvs_method"))
-    }
-    needed_by = {
-        "arp_ignore": kinds & {"DR", "TUN"},
-        "arp_announce": kinds & {"DR", "TUN"},
-        "ip_forward": kinds & {"NAT"},
-    }
-    for file in config.service_files if kinds else ():
-        settings = [
-            (number, match[1], match[2])
-            for number, line in enumerate(file.source.text.splitlines(), 1)
-            if (
-                match := re.match(
-                    r"\s*net\.ipv4\.(?:conf\.[\w-]+\.)?(arp_ignore|arp_announce|ip_forward)\s*=\s*(\d)", line
-                )
-            )
-        ]
-        # The kernel uses the larger of the values for "all" and for the interface.
-        enabled = {name for _, name, value in settings if value != "0"}
-        for number, name, _ in settings:
-            if name not in enabled and needed_by[name]:
-                consequence = (
-                    "the director forwards nothing to its real servers"
-                    if name == "ip_forward"
-                    else "a real server answers ARP requests for the VIP, so clients bypass the director"
-                )
-                yield diagnostic_at(
-                    file.source.at(number),
-                    message=f"{name} is 0 with {' '.join(sorted(needed_by[name]))}: {consequence}",
                 )
 
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from fenceline.config.lint.addresses import IPV4_ADDRESS, MAX_LABEL_LENGTH, address_resources, colocated_units
+from fenceline.config.lint.addresses import IPV4_ADDRESS, address_resources, colocated_units
 from fenceline.config.lint.diagnostic import SHOWN_BY_POWER_LOSS, Diagnostic, cib_rule, diagnostic_at
 from fenceline.config.source.source_config import CibConfig
 
@@ -54,19 +54,3 @@ def check_agent_address(config: CibConfig, _budget: float) -> Iterator[Diagnosti
                         "address"
                     ),
                 )
-
-
-@cib_rule("label-too-long", "ocf_heartbeat_IPaddr2(7): iflabel", SHOWN_BY_POWER_LOSS)
-def check_label_length(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
-    """The label of an IPaddr2 resource, including the interface name, exceeds the kernel's limit."""
-    for resource in config.cib.resources:
-        label = f"{resource.value('nic')}:{resource.value('iflabel')}"
-        has_label = resource.type == "IPaddr2" and resource.value("iflabel")
-        if has_label and label.count(":") == 1 and len(label) > MAX_LABEL_LENGTH:
-            yield diagnostic_at(
-                resource.location_of("iflabel"),
-                message=(
-                    f"{resource.id}: the label {label} is longer than {MAX_LABEL_LENGTH} characters: the resource "
-                    "never starts"
-                ),
-            )

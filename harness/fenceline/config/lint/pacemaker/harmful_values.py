@@ -5,8 +5,7 @@ from __future__ import annotations
 import re
 from collections.abc import Iterator
 
-from fenceline.config.formats.cib.values import is_true, parse_seconds
-from fenceline.config.lint.addresses import floating_addresses, node_addresses
+from fenceline.config.formats.cib.values import parse_seconds
 from fenceline.config.lint.diagnostic import (
     SHOWN_BY_KILL,
     SHOWN_BY_MOVE,
@@ -16,7 +15,6 @@ from fenceline.config.lint.diagnostic import (
     diagnostic_at,
 )
 from fenceline.config.lint.fence_actions import NOT_FENCED, QUERY_ACTIONS
-from fenceline.config.source.agent_catalog import GUEST_AGENTS
 from fenceline.config.source.custom_agents import minimum_timeout_s
 from fenceline.config.source.source_config import CibConfig
 from fenceline.model import booleans
@@ -139,55 +137,3 @@ def check_short_monitor_timeout(config: CibConfig, _budget: float) -> Iterator[D
                         "service counts as failed"
                     ),
                 )
-
-
-@cib_rule("route-gateway-is-cluster-address", "ocf_heartbeat_Route(7): gateway", SHOWN_BY_POWER_LOSS)
-def check_route_gateway(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
-    """The gateway of a Route resource is an address of the cluster itself."""
-    cluster_addresses = node_addresses(config) | floating_addresses(config)
-    for resource in config.cib.resources:
-        if resource.type == "Route" and resource.value("gateway") in cluster_addresses:
-            yield diagnostic_at(
-                resource.location_of("gateway"),
-                message=(
-                    f"{resource.id}: the gateway {resource.value('gateway')} is an address of the cluster itself: "
-                    "the route leads nowhere"
-                ),
-            )
-
-
-@cib_rule(
-    "live-migration-storage-not-shared",
-    "Pacemaker Explained, migrating resources: a migratable resource may depend only on clones",
-    SHOWN_BY_MOVE,
-)
-def check_live_migration_storage(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
-    """A virtual machine allows live migration, but its storage is active on only one node at a time."""
-    for resource in config.cib.resources:
-        if resource.type not in GUEST_AGENTS or not is_true(resource.meta, "allow-migrate", False):
-            continue
-        # Look only at what this guest is colocated with. A resource that is colocated with the guest is not its disk.
-        needed_ids = {
-            resource.top_level_id,
-            *(
-                dependency
-                for colocation in config.cib.constraints("rsc_colocation")
-                for dependent, dependency in config.cib.dependencies(colocation)
-                if dependent == resource.top_level_id
-            ),
-        }
-        exclusive_storage = [
-            other
-            for other in config.cib.resources
-            if other.top_level_id in needed_ids
-            and other.clone is None
-            and other.type in ("Filesystem", "LVM", "LVM-activate", "ZFS", "mdraid")
-        ]
-        if exclusive_storage:
-            yield diagnostic_at(
-                resource.meta["allow-migrate"][1],
-                message=(
-                    f"{resource.id} has allow-migrate, but its storage {exclusive_storage[0].id} is active on one "
-                    "node at a time: every move stops and restarts it"
-                ),
-            )

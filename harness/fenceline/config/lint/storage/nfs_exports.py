@@ -2,15 +2,10 @@
 
 from __future__ import annotations
 
-import contextlib
-import ipaddress
 import re
 from collections.abc import Iterator
 
-from fenceline.config.formats.typos import intended_name
-from fenceline.config.lint.addresses import floating_addresses, network_24
 from fenceline.config.lint.diagnostic import (
-    SHOWN_BY_MOVE,
     SHOWN_BY_POWER_LOSS,
     Diagnostic,
     cib_rule,
@@ -98,72 +93,6 @@ def check_export_on_shared_storage(config: SourceConfig, _budget: float) -> Iter
                         "node has different data there, or none"
                     ),
                 )
-
-
-@rule("nfs-duplicate-export", "ocf_heartbeat_exportfs(7); exports(5)", SHOWN_BY_MOVE)
-def check_duplicate_export(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
-    """A directory is exported both by an exportfs resource and by the nodes' exports file."""
-    resources = {
-        resource.value("directory").rstrip("/"): resource
-        for resource in (config.cib.resources if config.cib else ())
-        if resource.type == "exportfs" and resource.value("directory")
-    }
-    for location, folder, _ in _exports(config):
-        if (resource := resources.get(folder.rstrip("/"))) is not None:
-            yield diagnostic_at(
-                location,
-                message=(
-                    f"{folder} is exported by {resource.id} and also by each node's exports file: the NFS server "
-                    "exports it before it is mounted and after the agent has stopped, so the mount stays busy"
-                ),
-            )
-
-
-def _networks(spec: str) -> Iterator[ipaddress.IPv4Network]:
-    """Yield the network of an export's client specification. A host name yields nothing."""
-    with contextlib.suppress(ValueError):
-        yield ipaddress.IPv4Network(spec, strict=False)
-
-
-@rule(
-    "nfs-export-wrong-client-network",
-    "ocf_heartbeat_exportfs(7): clientspec; cluster.conf(5): nfsclient",
-    SHOWN_BY_POWER_LOSS,
-)
-def check_export_clients(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
-    """An export allows a client network that looks like a typo for the floating address's network."""
-    floating = [address for address in floating_addresses(config) if network_24(address)]
-    floating_networks = set(map(network_24, floating))
-    exports = [
-        (resource.id, *resource.parameters["clientspec"])
-        for resource in (config.cib.resources if config.cib else ())
-        if resource.type == "exportfs" and "clientspec" in resource.parameters
-    ]
-    if config.cluster_conf is not None:
-        source, root = config.cluster_conf
-        exports += [
-            (element.get("name"), element.get("target"), source.at(element.line))
-            for element in root.walk()
-            if element.tag == "nfsclient" and element.get("target")
-        ]
-    served = [allowed for _, spec, _ in exports for allowed in _networks(spec)]
-    missing = {
-        network_24(address) for address in floating if not any(ipaddress.IPv4Address(address) in net for net in served)
-    }
-    for name, spec, location in exports:
-        client_network = network_24(spec.partition("/")[0]) if "/" in spec else ""
-        if (
-            client_network
-            and client_network not in floating_networks
-            and (intended := intended_name(client_network, missing))
-        ):
-            yield diagnostic_at(
-                location,
-                message=(
-                    f"{name} is exported to {spec}, but the floating address is in {intended}: clients in that "
-                    "network are refused"
-                ),
-            )
 
 
 @cib_rule(

@@ -1,4 +1,4 @@
-"""Rules that compare lvm.conf, mdadm.conf and mkfs commands with what the cluster's storage agents need."""
+"""Rules that compare lvm.conf with what the cluster's storage agents need."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ from fenceline.config.lint.diagnostic import (
     rule,
 )
 from fenceline.config.source.input_files import numbered_lines
-from fenceline.config.source.source_config import CibConfig, SourceConfig, nodes_of
+from fenceline.config.source.source_config import CibConfig, SourceConfig
 
 #: (pattern of a line in lvm.conf, the vg_access_mode that it breaks, consequence)
 _HARMFUL_LVM_SETTINGS = (
@@ -135,62 +135,5 @@ def check_lvm_locking_type(config: SourceConfig, _budget: float) -> Iterator[Dia
                 message=(
                     f"locking_type is 1, but all nodes use {shared.get('device')}: LVM does not lock through clvmd "
                     "(locking_type 3), so two nodes can change the volume group at once"
-                ),
-            )
-
-
-@rule("raid-assembled-at-boot", "mdadm.conf(5): ARRAY, AUTO; ocf_heartbeat_mdraid(7): mdadm_conf", SHOWN_BY_REJOIN)
-def check_raid_assembly_at_boot(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
-    """Every node assembles a cluster-managed RAID array at boot."""
-    arrays = {
-        resource.value("md_dev") or resource.value("raiddev"): resource
-        for resource in (config.cib.resources if config.cib else ())
-        if resource.type in ("mdraid", "Raid1")
-    }
-    for source, number, line in numbered_lines(
-        file for file in config.service_files if (file.path_on_node or file.name).endswith("mdadm.conf")
-    ):
-        match = re.match(r"\s*ARRAY\s+(/dev/\S+)", line)
-        if match and match[1] in arrays:
-            yield diagnostic_at(
-                source.at(number),
-                message=(
-                    f"{match[1]} is managed by the cluster ({arrays[match[1]].id}), but every booting node assembles "
-                    "it: two nodes write to its disks"
-                ),
-            )
-
-
-@rule(
-    "cluster-filesystem-mkfs-mismatch",
-    "mkfs.gfs2(8): -t CLUSTER:NAME, -j JOURNALS; mkfs.ocfs2(8): --cluster-name, -N SLOTS",
-    SHOWN_BY_POWER_LOSS,
-)
-def check_cluster_filesystem_creation(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
-    """A GFS2 or OCFS2 file system is created for another cluster name, or with fewer journals than nodes."""
-    cluster_name = config.corosync.last("totem", "cluster_name") if config.corosync else None
-    for source, number, line in numbered_lines(config.files):
-        command = re.search(r"\b(?:mkfs\.|mkfs\s+-t\s+)(?:gfs2|ocfs2)\b(.*)", line.partition("#")[0])
-        lock_table = re.search(r"-t\s*[\"']?([\w.-]+):|--cluster-name[=\s]([\w.-]+)", command[1]) if command else None
-        journals = re.search(r"(?:-j|-N|--node-slots[=\s])\s*(\d+)", command[1]) if command else None
-        is_gfs = command is not None and "gfs2" in command[0]
-        if lock_table and cluster_name and cluster_name.value not in lock_table.groups():
-            yield diagnostic_at(
-                source.at(number),
-                cluster_name.location,
-                message=(
-                    f"the file system is created for the cluster {lock_table[1] or lock_table[2]}, but this cluster "
-                    f"is {cluster_name.value}: it cannot be mounted"
-                ),
-            )
-        node_count = len(nodes_of(config.corosync)) if config.corosync else len(config.members)
-        # mkfs.gfs2 creates one journal by default. OCFS2's default of 4 to 8 slots is taken to be enough.
-        default_journals = 1 if is_gfs else node_count
-        if command and node_count > (int(journals[1]) if journals else default_journals):
-            yield diagnostic_at(
-                source.at(number),
-                message=(
-                    f"{journals[1] if journals else 1} journals for {node_count} nodes: the last node cannot mount "
-                    "the file system"
                 ),
             )

@@ -7,7 +7,7 @@ from collections.abc import Iterable, Iterator
 
 from fenceline.config.formats.cib.view import Primitive
 from fenceline.config.lint.addresses import floating_addresses
-from fenceline.config.lint.diagnostic import SHOWN_BY_MOVE, SHOWN_BY_REJOIN, Diagnostic, cib_rule, diagnostic_at, rule
+from fenceline.config.lint.diagnostic import SHOWN_BY_REJOIN, Diagnostic, cib_rule, diagnostic_at, rule
 from fenceline.config.source.input_files import numbered_lines
 from fenceline.config.source.source_config import CibConfig, SourceConfig
 
@@ -24,12 +24,6 @@ _UNITS_BY_AGENT = {
 _ENABLE_OR_DISABLE = re.compile(
     r"\b(?:systemctl\s+(?:--\S+\s+)*(enable|reenable|disable|mask)|update-rc\.d|chkconfig)\s+"
     r"([^;|&\n\"'#]+)"
-)
-#: Files whose commands a node runs automatically.
-_AUTOMATION_FILE = re.compile(r"logrotate|cron|rc\.local|monit")
-_START_COMMAND = re.compile(
-    r"systemctl\s+(?:-\S+\s+)*(?:start|restart)\s+([\w@.-]+)|service\s+([\w@.-]+)\s+(?:start|restart)|"
-    r"init\.d/([\w-]+)\s+(?:start|restart)"
 )
 _NETWORK_FILE = re.compile(r"ifcfg-|network/interfaces|interfaces\.d|netplan|\.network$|\.nmconnection$|rc\.local")
 _DISABLE_ARGUMENTS = frozenset({"off", "disable", "mask", "remove", "--del"})
@@ -71,27 +65,6 @@ def check_enabled_at_boot(config: CibConfig, _budget: float) -> Iterator[Diagnos
         )
 
 
-@cib_rule(
-    "started-outside-cluster", "logrotate(8), cron(8), monit(1): a restart also starts a stopped service", SHOWN_BY_MOVE
-)
-def check_started_outside_cluster(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
-    """cron, logrotate, monit or rc.local starts a cluster service on a node that must not run it."""
-    units = _resources_by_unit(resource for resource in config.cib.resources if resource.clone is None)
-    for source, number, line in numbered_lines(
-        file for file in config.service_files if _AUTOMATION_FILE.search(file.path_on_node or file.name)
-    ):
-        for match in _START_COMMAND.finditer(line.partition("#")[0]):
-            name = next(filter(None, match.groups())).removesuffix(".service")
-            if name in units:
-                yield diagnostic_at(
-                    source.at(number),
-                    message=(
-                        f"{match[0]}: this also starts {name} ({units[name]}) on nodes where it must not run: use "
-                        "try-restart or reload"
-                    ),
-                )
-
-
 @rule("address-at-boot", "Pacemaker, keepalived: only the cluster may configure a floating address", SHOWN_BY_REJOIN)
 def check_address_at_boot(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A floating address is also in a node's static network configuration."""
@@ -111,21 +84,6 @@ def check_address_at_boot(config: SourceConfig, _budget: float) -> Iterator[Diag
                 message=(
                     f"{configured.pop()} is a floating address, but every node that boots with this file configures "
                     "it: two nodes hold it at once"
-                ),
-            )
-
-
-@cib_rule("container-at-boot", "docker run, podman run: --restart; ocf_heartbeat_docker(7): run_opts", SHOWN_BY_REJOIN)
-def check_container_restart_policy(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
-    """A container that the cluster manages has a restart policy, so its engine also starts it."""
-    for resource in config.cib.resources:
-        match = re.search(r"--restart[= ](always|unless-stopped)", resource.value("run_opts"))
-        if resource.type in ("docker", "podman") and match:
-            yield diagnostic_at(
-                resource.parameters["run_opts"][1],
-                message=(
-                    f"{resource.id}: {match[0]}: a booting node starts the container outside the cluster, so it runs "
-                    "on two nodes"
                 ),
             )
 

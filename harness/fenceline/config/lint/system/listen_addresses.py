@@ -6,25 +6,20 @@ import re
 from collections.abc import Iterator
 
 from fenceline.config.lint.addresses import (
-    DATABASES,
     IPV4_ADDRESS,
     LISTEN_DIRECTIVE,
     address_resources,
-    colocated_units,
     floating_addresses,
     network_24,
     node_addresses,
 )
 from fenceline.config.lint.diagnostic import (
-    SHOWN_BY_MOVE,
     SHOWN_BY_POWER_LOSS,
     Diagnostic,
     cib_rule,
     diagnostic_at,
     rule,
 )
-from fenceline.config.lint.pacemaker.constraints.prerequisites import HELPER_AGENTS
-from fenceline.config.source.agent_catalog import ADDRESS_AGENTS, STORAGE_AGENTS, WEB_SERVER
 from fenceline.config.source.input_files import numbered_lines
 from fenceline.config.source.source_config import CibConfig, SourceConfig
 
@@ -36,21 +31,6 @@ _ADVERTISE_DIRECTIVE = re.compile(
 )
 #: Oracle's listener.ora.
 _ORACLE_LISTENER = re.compile(r"\s*\(\s*ADDRESS\s*=.*\(\s*HOST\s*=\s*([\w.]+)")
-_DATABASE_LOOPBACK_ONLY = re.compile(
-    r"\s*(?:(?:bind[-_]address|listen_addresses)\s*=\s*(?:(['\"]?)(?:127\.0\.0\.1|localhost)\1|'')"
-    r"|skip[-_]networking(?:\s*=\s*(?:1|on))?|inet_interfaces\s*=\s*(?:loopback-only|localhost))"
-    r"\s*(#.*)?$",
-    re.IGNORECASE,
-)
-#: Loopback-only bind directives of name servers, Redis and MongoDB.
-_BIND_LOOPBACK_ONLY = re.compile(
-    r"\s*(interface:|bind|bindIp:|listen-on)\s+(\{\s*)?"
-    r"(-?(127\.0\.0\.1|::1|localhost)[\s;}]*)+(#.*)?$"
-)
-_BIND_DIRECTIVE = re.compile(r"\s*(?:interface:|bind|bindIp:|listen-on)\s")
-#: Listen directives of Apache and nginx. HAProxy's ``listen`` is followed by a name, and PHP's by an equals sign.
-_WEB_LISTEN_DIRECTIVE = re.compile(r"\s*listen\s+(\S+:)?\d+\b", re.IGNORECASE)
-_WEB_LOOPBACK_ONLY = re.compile(r"\s*listen\s+(127\.\d+\.\d+\.\d+|localhost|\[::1\]):\d+\b", re.IGNORECASE)
 
 
 @rule(
@@ -141,84 +121,3 @@ def check_listener_start_order(config: CibConfig, _budget: float) -> Iterator[Di
                             "fails to start"
                         ),
                     )
-
-
-@rule("database-loopback-only", "the database's manual: bind-address, listen_addresses", SHOWN_BY_MOVE)
-def check_database_loopback_only(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
-    """A database listens only on loopback, although clients use a floating address."""
-    cib = config.cib
-    # A proxy on the same node may forward the clients' requests.
-    has_remote_clients = (
-        cib is None
-        and floating_addresses(config)
-        and not any(
-            re.search(r"^\s*(backend|listen|upstream)\s", file.source.text, re.MULTILINE)
-            for file in config.service_files
-        )
-    )
-    for source, number, line in numbered_lines(config.service_files):
-        match, directive = _DATABASE_LOOPBACK_ONLY.match(line), " ".join(line.partition("#")[0].split())
-        if match and has_remote_clients:
-            yield diagnostic_at(
-                source.at(number), message=f"{directive}: the database is unreachable at the floating address"
-            )
-        if match is None or cib is None:
-            continue
-        agent_pattern = DATABASES["pgsql" if "listen_addresses" in line else "postfix" if "inet_" in line else "mysql"]
-        for resource in cib.resources:
-            colocated = colocated_units(cib, resource)
-            others = [other for other in cib.resources if other.top_level_id in colocated and other is not resource]
-            if (
-                agent_pattern.fullmatch(resource.type.removesuffix(".service"))
-                and any(other.type in ADDRESS_AGENTS for other in others)
-                and all(other.type in (*HELPER_AGENTS, *STORAGE_AGENTS, "dovecot") for other in others)
-            ):
-                yield diagnostic_at(
-                    source.at(number), message=f"{directive}: {resource.id} is unreachable at its floating address"
-                )
-
-
-@rule("application-loopback-only", "the application's manual: interface, bind, listen-on", SHOWN_BY_MOVE)
-def check_application_loopback_only(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
-    """The only application behind a floating address listens only on loopback.
-
-    The rule does not apply if there are other applications, which may be its local clients.
-    """
-    applications = {file.basename for file in config.service_files if not file.source.text.startswith("#!")}
-    floating = sorted(floating_addresses(config))
-    if config.cib is None and len(applications) == 1 and floating:
-        directives = [
-            (source.at(number), line)
-            for source, number, line in numbered_lines(config.service_files)
-            if _BIND_DIRECTIVE.match(line)
-        ]
-        if directives and all(_BIND_LOOPBACK_ONLY.match(line) for _, line in directives):
-            yield diagnostic_at(
-                *(location for location, _ in directives),
-                message=f"the application listens only on loopback: it is unreachable at {', '.join(floating)}",
-            )
-    if config.cib is None:
-        return
-    for resource in config.cib.resources:
-        colocated = (
-            [
-                other
-                for other in config.cib.resources
-                if other is not resource and other.top_level_id in colocated_units(config.cib, resource)
-            ]
-            if WEB_SERVER.match(resource.type) and resource.type != "haproxy"
-            else []
-        )
-        directives = [
-            (source.at(number), line)
-            for source, number, line in numbered_lines(config.service_files)
-            if _WEB_LISTEN_DIRECTIVE.match(line)
-        ]
-        has_address = any(other.type in ADDRESS_AGENTS for other in colocated)
-        is_only_application = all(other.type in (*HELPER_AGENTS, *STORAGE_AGENTS) for other in colocated)
-        is_loopback_only = directives and all(_WEB_LOOPBACK_ONLY.match(line) for _, line in directives)
-        if has_address and is_only_application and is_loopback_only:
-            yield diagnostic_at(
-                *(location for location, _ in directives),
-                message=f"{resource.id} listens only on loopback: it is unreachable at its floating address",
-            )

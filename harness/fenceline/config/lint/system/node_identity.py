@@ -1,4 +1,4 @@
-"""Rules for node identity: identifiers that must be unique, and the addresses that node names resolve to."""
+"""Rule for the identifiers that must differ between nodes."""
 
 from __future__ import annotations
 
@@ -6,7 +6,6 @@ import re
 from collections.abc import Iterator
 
 from fenceline.config.formats.source import Location
-from fenceline.config.lint.addresses import node_addresses
 from fenceline.config.lint.diagnostic import Diagnostic, diagnostic_at, rule
 from fenceline.config.source.input_files import numbered_lines
 from fenceline.config.source.source_config import SourceConfig
@@ -45,43 +44,4 @@ def check_duplicate_node_identity(config: SourceConfig, _budget: float) -> Itera
             if first and Location.of(first).file != source.name:
                 yield diagnostic_at(
                     source.at(number), first, message=f"{' '.join(line.split())} on two nodes: {consequence}"
-                )
-
-
-@rule(
-    "hosts-file-wrong-address",
-    "hosts(5); corosync.conf(5), ring0_addr: a name that all nodes resolve alike",
-    _SHOWN_BY_START,
-)
-def check_hosts_file(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
-    """/etc/hosts maps a node name to the loopback address or to the address of another node."""
-    node_names = {name for name in node_addresses(config) if re.search("[A-Za-z]", name) and ":" not in name}
-    if config.cluster_conf is not None:
-        node_names |= set(config.members)
-    for file in config.service_files:
-        resolved: dict[str, str] = {}
-        first_by_address: dict[str, tuple[str, str]] = {}
-        for source, number, line in numbered_lines([file]):
-            address, *names = line.partition("#")[0].split() or [""]
-            new_names = [name for name in names if name in node_names and name not in resolved]
-            if not new_names or not re.fullmatch(r"[\d.]+|[\da-fA-F:]*:[\da-fA-F:]*", address):
-                continue
-            resolved |= dict.fromkeys(new_names, address)
-            first_name, first_location = first_by_address.setdefault(address, (new_names[0], source.at(number)))
-            if address.startswith("127.") or address == "::1":
-                yield diagnostic_at(
-                    source.at(number),
-                    message=(
-                        f"{new_names[0]} resolves to {address}: the node talks to itself under that name and never "
-                        "sees the other nodes"
-                    ),
-                )
-            elif first_name != new_names[0]:
-                yield diagnostic_at(
-                    source.at(number),
-                    first_location,
-                    message=(
-                        f"{new_names[0]} and {first_name} both resolve to {address}: one of them cannot be reached "
-                        "by name"
-                    ),
                 )

@@ -8,17 +8,13 @@ from itertools import combinations
 
 from fenceline.config.formats.source import Location
 from fenceline.config.lint.diagnostic import (
-    SHOWN_BY_MOVE,
     SHOWN_BY_POWER_LOSS,
     Diagnostic,
     cib_rule,
     diagnostic_at,
-    rule,
 )
 from fenceline.config.lint.pacemaker.resources.data_directories import may_share_node
-from fenceline.config.source.line_files import read_ini
-from fenceline.config.source.source_config import CibConfig, SourceConfig
-from fenceline.model import booleans
+from fenceline.config.source.source_config import CibConfig
 
 _ADDRESS = r"(?:([\w.*-]*|\[\S*\]):)?"
 #: Patterns for (agent, file name, required content of the file, listen line). The last captures the address and the
@@ -82,28 +78,4 @@ def check_port_conflicts(config: CibConfig, _budget: float) -> Iterator[Diagnost
                 )
                 if first is not second
                 else f"{first.id} listens on port {first_port} twice: it does not start completely",
-            )
-
-
-@rule("unusable-listen-settings", "vsftpd.conf(5): listen, pasv_min_port, pasv_max_port", SHOWN_BY_MOVE)
-def check_unusable_listener(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
-    """A port range is empty, or vsftpd is configured for an inetd that does not exist."""
-    for file in config.service_files:
-        settings = read_ini(file).options
-        for (section, key), (value, location) in settings.items():
-            maximum, maximum_location = settings.get((section, key.replace("min", "max", 1)), ("", ""))
-            is_port_range = re.search("min.*port|port.*min", key) and value.isdecimal() and maximum.isdecimal()
-            if is_port_range and 0 < int(maximum) < int(value):
-                yield diagnostic_at(
-                    location,
-                    maximum_location,
-                    message=f"{key} is {value}, but the maximum is {maximum}: the port range is empty",
-                )
-        value, location = settings.get(("", "listen"), ("", ""))
-        listens_on_ipv6 = booleans.VSFTPD.is_true(settings.get(("", "listen_ipv6"), ("", ""))[0])
-        expects_inetd = "vsftpd" in file.basename and booleans.VSFTPD.is_false(value) and not listens_on_ipv6
-        if expects_inetd and not any("inetd" in other_file.name for other_file in config.service_files):
-            yield diagnostic_at(
-                location,
-                message="listen and listen_ipv6 are both off: vsftpd expects to be started by inetd and exits at once",
             )

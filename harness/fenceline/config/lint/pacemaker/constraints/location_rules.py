@@ -1,4 +1,4 @@
-"""Rules for location constraints whose expressions use node attributes or dates."""
+"""Rules for location constraints whose expressions use node attributes."""
 
 from __future__ import annotations
 
@@ -237,45 +237,3 @@ def check_unused_ping(config: CibConfig, _budget: float) -> Iterator[Diagnostic]
                     "that has lost its network"
                 ),
             )
-
-
-#: The minimum and maximum of each date_spec field.
-_DATE_SPEC_RANGES = {
-    "seconds": (0, 59),
-    "minutes": (0, 59),
-    "hours": (0, 23),
-    "monthdays": (1, 31),
-    "weekdays": (1, 7),
-    "yeardays": (1, 366),
-    "months": (1, 12),
-    "weeks": (1, 53),
-    "moon": (0, 7),
-}
-
-
-@cib_rule(
-    "date-spec-never-matches",
-    "Pacemaker Explained, rules: date_spec",
-    "no scenario: all machines run with the current date",
-)
-def check_date_range(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
-    """A date_spec range is reversed (such as 22-5) or out of bounds, so it never matches."""
-    for element in config.cib.root.walk():
-        if element.tag not in ("date_spec", "duration"):
-            continue
-        for name, value in element.attributes.items():
-            match = re.fullmatch(r"(\d+)(?:-(\d+))?", value) if name != "id" else None
-            if not match:
-                continue
-            first, last = int(match[1]), int(match[2] or match[1])
-            bounds = _DATE_SPEC_RANGES.get(name) if element.tag == "date_spec" else None
-            if first > last:
-                yield diagnostic_at(
-                    config.cib.at(element),
-                    message=f"{name}={value} ends before it begins and never matches: split it into two ranges",
-                )
-            elif bounds and (first > bounds[1] or last < bounds[0]):
-                yield diagnostic_at(
-                    config.cib.at(element),
-                    message=f"{name}={value} is outside {bounds[0]} to {bounds[1]} and never matches",
-                )

@@ -12,7 +12,6 @@ from collections.abc import Iterator
 from fenceline.config.formats.cib.values import INFINITY, PROMOTED_ROLES, score_or_zero
 from fenceline.config.formats.cib.view import Cib, Primitive
 from fenceline.config.formats.lvm_paths import parse_lvm_path
-from fenceline.config.formats.typos import intended_name
 from fenceline.config.formats.xml_tree import Element
 from fenceline.config.lint.diagnostic import SHOWN_BY_TAKEOVER, Diagnostic, cib_rule, diagnostic_at
 from fenceline.config.source.agent_catalog import ADDRESS_AGENTS, CLUSTER_FILESYSTEMS, STORAGE_AGENTS
@@ -259,54 +258,6 @@ def check_address_before_exports(config: CibConfig, _budget: float) -> Iterator[
             )
 
 
-def misspelled_groups(cib: Cib) -> dict[str, str]:
-    """Return {group: the group that was probably meant} for groups whose name looks like a typo.
-
-    Such a group has no constraints, and a larger group has nearly the same name.
-    """
-    names = [element.get("id") for element in cib.root.walk() if element.tag == "group"]
-    constrained = {
-        name
-        for constraint in cib.constraints("rsc_colocation", "rsc_order")
-        for pair in cib.dependencies(constraint)
-        for name in pair
-    }
-    intended = {}
-    for name in names:
-        # Names that differ in a number are different on purpose.
-        similar = intended_name(
-            name,
-            [
-                other
-                for other in names
-                if other != name
-                and (re.findall(r"\d+", other) == re.findall(r"\d+", name) or sorted(other) == sorted(name))
-            ],
-        )
-        if (
-            similar
-            and name not in constrained
-            and len(cib.primitives_in.get(name, ())) < len(cib.primitives_in.get(similar, ()))
-        ):
-            intended[name] = similar
-    return intended
-
-
-@cib_rule("group-name-misspelt", "Pacemaker Explained, groups; pcs(8), resource create --group", SHOWN_BY_TAKEOVER)
-def check_misspelled_group(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
-    """A typo in a group name separates a resource from the rest of its group."""
-    cib = config.cib
-    for name, intended in misspelled_groups(cib).items():
-        members = cib.primitives_in[name]
-        yield diagnostic_at(
-            *(member.location for member in members),
-            message=(
-                f"{', '.join(member.id for member in members)} is in the group {name}, but the other resources are "
-                f"in {intended}: it may run on a different node"
-            ),
-        )
-
-
 @cib_rule("storage-constraint-missing", _CONSTRAINTS_REFERENCE, SHOWN_BY_TAKEOVER)
 def check_missing_storage_constraint(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     """A resource has no constraint on the storage that it needs, or the order is reversed.
@@ -315,10 +266,9 @@ def check_missing_storage_constraint(config: CibConfig, _budget: float) -> Itera
     """
     cib, seen = config.cib, set()
     unconstrained: dict[str, list[Primitive]] = {}
-    misspelled_pairs = [set(pair) for pair in misspelled_groups(cib).items()]
     for resource, prerequisite in dependencies(cib):
         unit, needed_unit = resource.top_level_id, prerequisite.top_level_id
-        if unit == needed_unit or (unit, needed_unit) in seen or {unit, needed_unit} in misspelled_pairs:
+        if unit == needed_unit or (unit, needed_unit) in seen:
             continue
         seen.add((unit, needed_unit))
         is_reversed = is_constrained_to(cib, "rsc_order", needed_unit, unit)

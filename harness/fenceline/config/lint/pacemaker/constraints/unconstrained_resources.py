@@ -7,7 +7,7 @@ from collections.abc import Iterator
 
 from fenceline.config.formats.cib.view import Cib, Primitive
 from fenceline.config.lint.diagnostic import SHOWN_BY_TAKEOVER, Diagnostic, cib_rule, diagnostic_at
-from fenceline.config.lint.pacemaker.constraints.prerequisites import HELPER_AGENTS, misspelled_groups
+from fenceline.config.lint.pacemaker.constraints.prerequisites import HELPER_AGENTS
 from fenceline.config.source.agent_catalog import ADDRESS_AGENTS, STORAGE_AGENTS, WEB_SERVER
 from fenceline.config.source.source_config import CibConfig
 
@@ -18,17 +18,13 @@ _ADMIN_ADDRESS_ID = re.compile("adm|mgmt|manag|hawk|monitor", re.IGNORECASE)
 def _unconstrained_resources(cib: Cib) -> list[Primitive]:
     """Return the resources that are in no clone, share no group and occur in no constraint."""
     placed = {name for constraint in cib.constraints("rsc_location") for name in cib.location_targets(constraint)}
-    misspelled = misspelled_groups(cib)  # Another rule reports these.
     standalone = [
         resource
         for resource in cib.resources
         if resource.clone is None and len(cib.primitives_in[resource.top_level_id]) == 1 and not resource.is_remote
     ]
     return [
-        resource
-        for resource in standalone
-        if resource.top_level_id not in misspelled
-        and not {resource.id, resource.top_level_id} & (cib.constrained_ids | placed)
+        resource for resource in standalone if not {resource.id, resource.top_level_id} & (cib.constrained_ids | placed)
     ]
 
 

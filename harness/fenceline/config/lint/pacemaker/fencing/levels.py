@@ -1,4 +1,4 @@
-"""Rules for the levels of the fencing topology: their targets, their devices and their order."""
+"""Rules for the targets and devices of the fencing levels."""
 
 from __future__ import annotations
 
@@ -6,7 +6,7 @@ import re
 from collections.abc import Iterator
 
 from fenceline.config.formats.cib.fencing import fence_targets, level_devices
-from fenceline.config.formats.cib.view import Cib, natural_number, short_name
+from fenceline.config.formats.cib.view import Cib, short_name
 from fenceline.config.formats.xml_tree import Element
 from fenceline.config.lint.diagnostic import SHOWN_BY_HANG, Diagnostic, cib_rule, diagnostic_at
 from fenceline.config.source.fence_devices import NON_ISOLATING_AGENTS, single_member
@@ -64,37 +64,6 @@ def check_isolating_device(config: CibConfig, _budget: float) -> Iterator[Diagno
                 message=(
                     f"{node} has only {' and '.join(device.id for device in devices)}, which cannot isolate it: if "
                     "it loses power or hangs, it is never fenced and no node takes over"
-                ),
-            )
-
-
-@cib_rule(
-    "kdump-level-after-power-fencing", "fence_kdump(8): use it in a level before the power devices", SHOWN_BY_HANG
-)
-def check_kdump_level(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
-    """fence_kdump is in a later level than a power device, which interrupts the crash dump."""
-    cib = config.cib
-    kdump_ids = {device.id for device in cib.devices if device.type == "fence_kdump"}
-    power_ids = {device.id for device in cib.devices if device.type not in NON_ISOLATING_AGENTS}
-    all_levels = [level for block in cib.root.all("fencing-topology") for level in block.all("fencing-level")]
-    for level in all_levels:
-        names = set(level_devices(level))
-        earlier = [
-            other
-            for other in all_levels
-            if natural_number(other.get("index")) < natural_number(level.get("index"))
-            and level_targets(cib, config.members, other) == level_targets(cib, config.members, level)
-        ]
-        first = next((other for other in earlier if power_ids & set(level_devices(other))), None)
-        is_kdump_only = names and names <= kdump_ids
-        has_earlier_kdump = any(kdump_ids & set(level_devices(other)) for other in earlier)
-        if is_kdump_only and first is not None and not has_earlier_kdump:
-            yield diagnostic_at(
-                cib.at(level),
-                cib.at(first),
-                message=(
-                    f"{' and '.join(sorted(names))} is tried only after {first.get('devices')} has failed: the node "
-                    "is powered off while it writes its dump"
                 ),
             )
 

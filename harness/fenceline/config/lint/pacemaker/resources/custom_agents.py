@@ -1,10 +1,9 @@
-"""Rules for custom resource agents and systemd units that are part of the input."""
+"""Rules for custom resource agents that are part of the input."""
 
 from __future__ import annotations
 
 import re
 from collections.abc import Iterator
-from difflib import get_close_matches
 
 from fenceline.config.lint.diagnostic import SHOWN_BY_POWER_LOSS, SHOWN_BY_REJOIN, Diagnostic, cib_rule, diagnostic_at
 from fenceline.config.source.custom_agents import custom_agents
@@ -82,68 +81,3 @@ def check_custom_agent_exit_codes(config: CibConfig, _budget: float) -> Iterator
                             f"a failed stop of {users[0]} and fences the node"
                         ),
                     )
-
-
-@cib_rule(
-    "systemd-unit-misspelt",
-    "systemd.timer(5): Unit; Pacemaker Explained, systemd resources",
-    SHOWN_BY_POWER_LOSS,
-    severity="warning",
-)
-def check_misspelled_unit(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
-    """A resource or timer misspells the name of a systemd unit whose file is in the input."""
-    files = {
-        file.basename: file
-        for file in config.service_files
-        if re.search(r"^\[(Service|Timer|Unit)\]", file.source.text, re.MULTILINE)
-    }
-    used = {
-        resource.type if "." in resource.type else f"{resource.type}.service": resource
-        for resource in config.cib.resources
-        if resource.kind == "systemd"
-    }
-    timer_targets = {}
-    for name, file in files.items():
-        for number, line in enumerate(file.source.text.splitlines(), 1):
-            if match := re.match(r"Unit\s*=\s*(\S+)", line):
-                timer_targets[match[1]] = name, file.source.at(number)
-    for name, resource in used.items():
-        similar = (
-            get_close_matches(name, files.keys() - used.keys() - timer_targets.keys(), 1, 0.85)
-            if name not in files
-            else []
-        )
-        if similar:
-            yield diagnostic_at(
-                resource.location,
-                message=f"{resource.id}: there is no unit {name} (did you mean {similar[0]}?): it never starts",
-            )
-    for name, (timer, location) in timer_targets.items():
-        similar = get_close_matches(name, files, 1, 0.85) if name not in files else []
-        if similar:
-            yield diagnostic_at(
-                location, message=f"{timer} starts {name}, but the unit is named {similar[0]}: the timer has no effect"
-            )
-
-
-@cib_rule(
-    "custom-agent-misspelt",
-    "Pacemaker Explained, resource classes: ocf:PROVIDER:TYPE is a file",
-    SHOWN_BY_POWER_LOSS,
-    severity="warning",
-)
-def check_misspelled_agent(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
-    """A resource misspells the name of a custom agent that is in the input."""
-    cib = config.cib
-    agents = {f"{script.provider}:{script.type}": script for script in custom_agents(config) if script.provider}
-    for resource in cib.resources:
-        name = f"{resource.provider}:{resource.type}"
-        similar = get_close_matches(name, agents, 1, 0.85) if resource.kind == "ocf" and name not in agents else []
-        if similar and not any(agents[similar[0]].runs(other) for other in cib.resources):
-            yield diagnostic_at(
-                resource.location,
-                message=(
-                    f"{resource.id}: there is no agent ocf:{name} (did you mean ocf:{similar[0]}, in "
-                    f"{agents[similar[0]].file.name}?): it never starts"
-                ),
-            )

@@ -1,4 +1,4 @@
-"""Rules for data that must be on the disk that moves with its service: databases, exports, NFS state and web pages."""
+"""Rules for data that must be on the disk that moves with its service: databases, exports and NFS state."""
 
 from __future__ import annotations
 
@@ -9,17 +9,14 @@ from difflib import get_close_matches
 from fenceline.config.formats.cib.values import INFINITY, score_or_zero
 from fenceline.config.formats.cib.view import Cib, Primitive
 from fenceline.config.formats.lvm_paths import parse_lvm_path
-from fenceline.config.formats.source import Location
-from fenceline.config.lint.addresses import DATABASES, address_resources, colocated_units, listen_addresses
+from fenceline.config.lint.addresses import DATABASES, colocated_units
 from fenceline.config.lint.diagnostic import SHOWN_BY_POWER_LOSS, Diagnostic, cib_rule, diagnostic_at
 from fenceline.config.lint.pacemaker.constraints.prerequisites import (
-    HELPER_AGENTS,
     dependencies,
     is_constrained_to,
     mount_point,
 )
 from fenceline.config.lint.paths import is_under
-from fenceline.config.source.agent_catalog import STORAGE_AGENTS
 from fenceline.config.source.input_files import numbered_lines
 from fenceline.config.source.source_config import CibConfig
 
@@ -58,10 +55,6 @@ _DATA_KEYS = {
     r"archive_command\s*=\s*'.*%p\s+(?:>\s*)?(?=[\"']?/(?:var/lib|var/tmp|tmp|home|opt|root)/)": DATABASES["pgsql"],
     **dict.fromkeys(("private dir", "state directory"), re.compile(r"smbd?|samba")),
 }
-_WEB_AGENT = re.compile(r"apache2?|httpd|nginx|lighttpd")
-#: Lines of a web server's file that may name a directory without serving it.
-_NOT_CONTENT = re.compile(r"\s*(#|</?Directory|\w*Log\s|access_log|error_log)", re.IGNORECASE)
-_DOCUMENT_ROOT = re.compile(r"^\s*(?:DocumentRoot|root|server\.document-root\s*=)\s+[\"']?(/[^\"';\s]+)", re.MULTILINE)
 
 
 def _colocated_mount_points(cib: Cib, resource: Primitive) -> list[str]:
@@ -211,81 +204,6 @@ def check_service_before_mount(config: CibConfig, _budget: float) -> Iterator[Di
             )
 
 
-@cib_rule("document-root-not-on-shared-storage", "the web server's manual: DocumentRoot, root", SHOWN_BY_POWER_LOSS)
-def check_document_root(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
-    """A web server has its own shared disk, but serves nothing from it."""
-    for resource in config.cib.resources:
-        mounts = (
-            _colocated_mount_points(config.cib, resource)
-            if _WEB_AGENT.fullmatch(resource.type.removesuffix(".service"))
-            else []
-        )
-        colocated_ids = colocated_units(config.cib, resource)
-        if not mounts or any(
-            other.type not in (*STORAGE_AGENTS, *HELPER_AGENTS)
-            for other in config.cib.resources
-            if other.top_level_id in colocated_ids and other is not resource
-        ):
-            continue  # another resource may be using the disk
-        roots = [
-            (file.source.at(file.source.line_of(match.start(1))), match[1])
-            for file in config.service_files
-            for match in _DOCUMENT_ROOT.finditer(file.source.text)
-        ]
-        # Access rules and log paths do not define what is served.
-        content_lines = "\n".join(
-            line for _, _, line in numbered_lines(config.service_files) if not _NOT_CONTENT.match(line)
-        )
-        if roots and not any(
-            re.search(rf"{re.escape(mount.rstrip('/'))}(?![\w.-])", content_lines) for mount in mounts
-        ):
-            yield diagnostic_at(
-                *(location for location, _ in roots),
-                message=(
-                    f"{resource.id} serves {' and '.join(dict.fromkeys(path for _, path in roots))}, but its disk is "
-                    f"mounted on {', '.join(mounts)}: each node serves its own local pages, or none"
-                ),
-            )
-
-
-@cib_rule("listens-on-vip-of-other-service", "the daemon's own manual: listen, bind, interfaces", SHOWN_BY_POWER_LOSS)
-def check_listen_address_of_other_service(config: CibConfig, budget: float) -> Iterator[Diagnostic]:
-    """An application keeps its files on the disk of one service, but listens on the VIP of another."""
-    cib, vips = config.cib, address_resources(config.cib)
-    mounts = [
-        resource for resource in cib.resources if resource.type == "Filesystem" and len(resource.value("directory")) > 1
-    ]
-    reported_files = {
-        Location.of(location).file
-        for rule in (check_document_root, check_data_on_local_disk)
-        for diagnostic in rule(config, budget)
-        for location in diagnostic.locations
-    }
-    for file in (
-        candidate for candidate in config.service_files if len(vips) > 1 and candidate.name not in reported_files
-    ):
-        text = file.source.text
-        used = [
-            resource
-            for resource in mounts
-            if re.search(rf"(?<![\w.-]){re.escape(resource.value('directory').rstrip('/'))}(?![\w.-])", text)
-        ]
-        colocated_ids = {unit for resource in used for unit in colocated_units(cib, resource)}
-        for source, number, line in numbered_lines([file] if colocated_ids else []):
-            configured = listen_addresses(line.partition("#")[0])
-            listened_vips = [address for address in vips if address in configured]
-            if listened_vips and not any(
-                resource.top_level_id in colocated_ids for address in listened_vips for resource in vips[address]
-            ):
-                yield diagnostic_at(
-                    source.at(number),
-                    message=(
-                        f"the application listens on {listened_vips[0]}, which moves with a different service than "
-                        "its disk: it is unreachable when the two run on different nodes"
-                    ),
-                )
-
-
 def may_share_node(cib: Cib, first: Primitive, second: Primitive) -> bool:
     """Return whether two resources may run on the same node, because no mandatory anti-colocation separates them."""
     return not any(
@@ -294,31 +212,6 @@ def may_share_node(cib: Cib, first: Primitive, second: Primitive) -> bool:
         if score_or_zero(colocation.get("score", "INFINITY")) <= -INFINITY
         for pair in cib.dependencies(colocation)
     )
-
-
-@cib_rule(
-    "ctdb-recovery-lock-not-shared",
-    "ocf_heartbeat_CTDB(7): ctdb_recovery_lock is on a file system that all nodes have",
-    SHOWN_BY_POWER_LOSS,
-)
-def check_ctdb_recovery_lock(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
-    """CTDB's recovery lock is not on a file system that all nodes share."""
-    shared = [
-        resource.value("directory")
-        for resource in config.cib.resources
-        if resource.type == "Filesystem" and resource.clone is not None and resource.value("directory")
-    ]
-    for resource in config.cib.resources:
-        lock = resource.value("ctdb_recovery_lock")
-        is_lock_local = lock.startswith("/") and shared and not any(is_under(lock, directory) for directory in shared)
-        if resource.type == "CTDB" and is_lock_local:
-            yield diagnostic_at(
-                resource.location_of("ctdb_recovery_lock"),
-                message=(
-                    f"{resource.id}: {lock} is not on a file system that all nodes share ({', '.join(shared)}): each "
-                    "node takes its own lock and acts as the recovery master"
-                ),
-            )
 
 
 @cib_rule(
@@ -389,21 +282,6 @@ def check_volume_activated(config: CibConfig, _budget: float) -> Iterator[Diagno
                 message=(
                     f"{resource.id} needs the volume group {group}, but the cluster activates "
                     f"{', '.join(sorted(activated))}: it cannot be mounted"
-                ),
-            )
-
-
-@cib_rule("unstable-device-name", "udev(7), persistent names: /dev/disk/by-path, by-id", SHOWN_BY_POWER_LOSS)
-def check_unstable_device_name(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
-    """An iSCSI disk is used by its /dev/sdX name, which depends on the order of discovery."""
-    for resource in config.cib.resources:
-        device, members = resource.value("device"), config.cib.primitives_in[resource.top_level_id]
-        if re.match(r"/dev/sd[a-z]+\d*$", device) and any(other.type == "iscsi" for other in members):
-            yield diagnostic_at(
-                resource.location_of("device"),
-                message=(
-                    f"{resource.id}: {device}: iSCSI disks get these names in the order of discovery, so on another "
-                    "node this may be a different disk. Use a name in /dev/disk/by-path"
                 ),
             )
 

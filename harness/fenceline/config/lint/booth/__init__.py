@@ -1,1 +1,0 @@
-"""Rules for booth and multi-site tickets."""

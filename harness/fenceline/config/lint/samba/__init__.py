@@ -1,1 +1,0 @@
-"""Rules for Samba and CTDB."""
