@@ -266,11 +266,12 @@ def read_rows(folder: Path, adoption: dict[str, Any]) -> list[Row]:
     """Return the result of the last run of each scenario in the report's ``folder``."""
     runs = confined(folder, RUNS) if (folder / RUNS).is_dir() else folder
     rows: dict[str, Row] = {}
-    for path in sorted(runs.iterdir()) if runs.is_dir() else ():
-        if not any((path / name).is_file() for name in ("events.jsonl", "verdict.json")):
-            continue
-        confined(runs, f"{path.name}/run.json")  # raises if a symbolic link leads outside
-        row = read_row(path, adoption["shows"])
-        if row is not None:
-            rows[row.scenario] = row  # The last run of a scenario counts.
+    if runs.is_dir():
+        for path in sorted(runs.iterdir()):
+            if not any((path / name).is_file() for name in ("events.jsonl", "verdict.json")):
+                continue
+            confined(runs, f"{path.name}/run.json")  # raises if a symbolic link leads outside
+            row = read_row(path, adoption["shows"])
+            if row is not None:
+                rows[row.scenario] = row  # The last run of a scenario counts.
     return list(rows.values())

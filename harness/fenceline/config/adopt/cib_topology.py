@@ -340,7 +340,9 @@ class CibTopology:
         for constraint in cib.constraints("rsc_colocation"):
             # The constraints that are mandatory have become ``apart_from``.
             is_preference = -INFINITY < score_or_zero(constraint.get("score")) < 0
-            for pair in cib.dependencies(constraint) if is_preference else ():
+            if not is_preference:
+                continue
+            for pair in cib.dependencies(constraint):
                 if (dependent := names.get(pair[0])) and (other := names.get(pair[1])):
                     self._avoids.setdefault(dependent, []).append(other)
         for primary, clone in self._promoted_clones.items():

@@ -322,7 +322,9 @@ class CibWriter:
         add_pairs(element, "instance_attributes", [item for item in changed.items() if item[1]], element.line)
         if why and (added := [f"{name}={changed[name]}" for name in changed if name not in resource.parameters]):
             self._dispositions.record(resource.location, "stood in", f"{resource.id}: gets {', '.join(added)}")
-        for name in sorted(changed.keys() & resource.parameters.keys()) if why else ():
+        if not why:
+            return
+        for name in sorted(changed.keys() & resource.parameters.keys()):
             self._dispositions.record(
                 resource.location_of(name),
                 "stood in" if changed[name] else "ignored",

@@ -62,8 +62,9 @@ class DrbdResources:
         self.names: dict[str, str] = {}
         primitives = [primitive for primitive in config.require_cib.resources if primitive.agent == "ocf:linbit:drbd"]
         # DRBD 9 promotes a device that is mounted. Without an agent to do that, a shared disk takes its place.
-        for resource in self._defined if primitives or self._runs_files else ():
-            self._describe(resource)
+        if primitives or self._runs_files:
+            for resource in self._defined:
+                self._describe(resource)
         for primitive in primitives:
             name = primitive.value("drbd_resource", "r0")
             if not is_pair or (name in defined and defined[name].is_stacked):

@@ -273,6 +273,8 @@ def _add_script(resource: Primitive, script: str, described: CibTopology, instal
         described.dispositions.record(resource.location, "stood in", f"the script {script} is replaced by {agent}")
     elif agent.startswith("lsb:"):
         installation.run(f"ln -sfn /etc/init.d/{script} {_SCRIPTS}/{script}")
-    for file in described.config.service_files if agent.startswith("ocf:") else ():
+    if not agent.startswith("ocf:"):
+        return
+    for file in described.config.service_files:
         if file.basename == script and file.source.text.startswith("#!"):
             installation.supply(Supplied(file.source, f"{_SCRIPTS}/{script}", node=file.node))

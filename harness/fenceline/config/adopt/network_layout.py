@@ -169,15 +169,16 @@ class Layout:
         """Return the links of a corosync.conf that has no nodelist, from the networks of its interfaces."""
         corosync = self._config.corosync
         rings: list[tuple[ipaddress.IPv4Network | None, dict[str, ipaddress.IPv4Address]]] = []
-        for interface in interfaces_of(corosync) if corosync else ():
-            address = _ipv4(_value(interface, "bindnetaddr"))
-            network = _network(address) if address else None
-            if network is None or not network.is_private or any(network == other for other, _ in rings):
-                rings.append((None, {}))
-            else:
-                rings.append(
-                    (network, {name: network.network_address + 1 + index for index, name in enumerate(self.names)})
-                )
+        if corosync:
+            for interface in interfaces_of(corosync):
+                address = _ipv4(_value(interface, "bindnetaddr"))
+                network = _network(address) if address else None
+                if network is None or not network.is_private or any(network == other for other, _ in rings):
+                    rings.append((None, {}))
+                else:
+                    rings.append(
+                        (network, {name: network.network_address + 1 + index for index, name in enumerate(self.names)})
+                    )
         return rings[:8]
 
     def _place(self, resource: Primitive, text: str) -> None:

@@ -158,7 +158,9 @@ def _record_changes(file: InputFile, original: dict[str, Any], running: Any, dis
     dispositions.record(file.name, "kept", "runs as /etc/patroni/config.yml")
     for path, lines in _leaves(yaml.compose(file.source.text, yaml.SafeLoader), ()):
         old, new = (section(document, *path[:-1]).get(path[-1]) for document in (original, running))
-        for line in lines if old != new else ():
+        if old == new:
+            continue
+        for line in lines:
             outcome = "is left out" if new is None else f"is {new}"
             dispositions.record(file.source.at(line), "stood in", f"{'.'.join(path)} {outcome}: {SITE_SETTING}")
 

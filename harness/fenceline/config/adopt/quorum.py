@@ -53,7 +53,9 @@ def quorum_section(config: SourceConfig, layout: Layout) -> dict[str, Any]:
 def votes(config: SourceConfig, layout: Layout) -> Iterator[tuple[str, int]]:
     """Yield (machine, its votes) for each member that does not have exactly one."""
     is_by_majority = not config.is_two_node and not config.has_quorum_device
-    for node in nodes_of(config.corosync) if config.corosync and is_by_majority else ():
+    if not config.corosync or not is_by_majority:
+        return
+    for node in nodes_of(config.corosync):
         text, machine = value_of(node, "quorum_votes"), layout.machine_of(node)
         if machine and re.fullmatch(r"\d\d?", text) and 1 != int(text) <= _MAX_VOTES:
             yield machine, int(text)

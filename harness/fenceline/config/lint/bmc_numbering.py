@@ -28,10 +28,11 @@ def _node_numberings(config: SourceConfig) -> Iterator[dict[str, int | None]]:
     """Yield {node: number} for each source that numbers the nodes: Corosync, DRBD, node names and ha.cf."""
     names = [short_name(name) for name in config.members]
     by_ring_address = {}
-    for node in nodes_of(config.corosync) if config.corosync else ():
-        address, name = node.last("ring0_addr", "ring0_addr:"), node.last("name", "name:")
-        if address and name and re.fullmatch(r"[\d.]+", address.value):
-            by_ring_address[short_name(name.value)] = trailing_number(address.value)
+    if config.corosync:
+        for node in nodes_of(config.corosync):
+            address, name = node.last("ring0_addr", "ring0_addr:"), node.last("name", "name:")
+            if address and name and re.fullmatch(r"[\d.]+", address.value):
+                by_ring_address[short_name(name.value)] = trailing_number(address.value)
     yield by_ring_address
     yield {
         short_name(host.value): trailing_number(address.words[-1])

@@ -9,13 +9,14 @@ from fenceline.config.source.source_config import SourceConfig
 
 def mounted_devices(config: SourceConfig) -> Iterator[tuple[str, str, str]]:
     """Yield (device, file system type, ``file:line``) for each file system that Pacemaker or Heartbeat mounts."""
-    for resource in config.cib.resources if config.cib else ():
-        if resource.type == "Filesystem":
-            yield (
-                resource.value("device"),
-                resource.value("fstype").lower(),
-                resource.location_of("device"),
-            )
+    if config.cib:
+        for resource in config.cib.resources:
+            if resource.type == "Filesystem":
+                yield (
+                    resource.value("device"),
+                    resource.value("fstype").lower(),
+                    resource.location_of("device"),
+                )
     for location, token in haresources_tokens(config):
         if token.startswith("Filesystem::"):
             # The syntax is Filesystem::DEVICE::DIRECTORY::TYPE, and fields may be missing.

@@ -106,7 +106,9 @@ def check_names(source: Source, configuration: Element) -> None:
     for element in configuration.walk():
         if element.tag in ("primitive", "template") and not any(map(element.get, ("type", "template", "id-ref"))):
             raise FencelineError(f"{source.at(element.line)}: the resource has no type: name its agent")
-        for attribute, allowed in _ATTRIBUTE_PATTERNS.items() if element.tag in ("primitive", "template") else ():
+        if element.tag not in ("primitive", "template"):
+            continue
+        for attribute, allowed in _ATTRIBUTE_PATTERNS.items():
             value = element.get(attribute)
             if value and not allowed.fullmatch(value):
                 raise FencelineError(

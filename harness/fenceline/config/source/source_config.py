@@ -469,9 +469,10 @@ def _check_complete(config: SourceConfig) -> None:
     if config.patroni or (config.ha_cf and config.haresources):
         return
     if config.ha_cf or config.haresources or config.authkeys:
-        for file in config.files if config.ha_cf else ():
-            if file.basename == "haresources":
-                raise FencelineError(f"{file.name} has only comments: it defines no service")
+        if config.ha_cf:
+            for file in config.files:
+                if file.basename == "haresources":
+                    raise FencelineError(f"{file.name} has only comments: it defines no service")
         names = ", ".join(file.name for file in config.files if file.kind != SERVICE_FILE)
         raise FencelineError(
             f"the input has only {names}: give ha.cf and haresources together, preferably from each node"

@@ -142,21 +142,22 @@ def assign_ports(config: SourceConfig, real: Mapping[str, Recipe]) -> dict[str, 
     ]
     ports = {name: recipe.entry.get("port", 0) for name, recipe in real.items()}
     free_port = _FIRST_PORT
-    for resource in config.cib.resources if config.cib else ():
-        if resource.id in real:
-            continue
-        if not may_listen(resource):
-            ports[resource.id] = 0
-            continue
-        port = _known_port(resource.type)
-        instance = resource.value("InstanceNumber")
-        if not port and resource.type.startswith("SAP") and re.fullmatch(r"\d{2}", instance):
-            port = int(f"3{instance}15")  # SAP HANA's SQL port
-        if not port and backend_ports:
-            port = backend_ports.pop(0)
-        if not port or port in ports.values():
-            while free_port in ports.values():
-                free_port += 1
-            port = free_port
-        ports[resource.id] = port
+    if config.cib:
+        for resource in config.cib.resources:
+            if resource.id in real:
+                continue
+            if not may_listen(resource):
+                ports[resource.id] = 0
+                continue
+            port = _known_port(resource.type)
+            instance = resource.value("InstanceNumber")
+            if not port and resource.type.startswith("SAP") and re.fullmatch(r"\d{2}", instance):
+                port = int(f"3{instance}15")  # SAP HANA's SQL port
+            if not port and backend_ports:
+                port = backend_ports.pop(0)
+            if not port or port in ports.values():
+                while free_port in ports.values():
+                    free_port += 1
+                port = free_port
+            ports[resource.id] = port
     return ports

@@ -117,8 +117,9 @@ class _Parser:
             add_element(self.builder.section("alerts"), "alert", line, id=alert[1], path=alert[2])
             return True
         nodes = self.builder.section("nodes")
-        for name in text.split() if section == "Pacemaker Nodes" else ():
-            add_element(nodes, "node", line, id=str(len(nodes.children) + 1), uname=name)
+        if section == "Pacemaker Nodes":
+            for name in text.split():
+                add_element(nodes, "node", line, id=str(len(nodes.children) + 1), uname=name)
         return section in _IGNORED_SECTIONS
 
     def _parse_resource(self, line: int, indent: int, text: str) -> bool:

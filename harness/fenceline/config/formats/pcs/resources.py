@@ -303,6 +303,7 @@ def set_state(state: PcsState, words: list[str]) -> None:
     for word in words:
         if not word.startswith("--") and (resource := state.find_resource(word)):
             add_pairs(resource, "meta_attributes", [setting], state.line)
-            for op in resource.walk() if "--monitor" in words else ():
-                if op.tag == "op" and op.get("name") == "monitor":
-                    op.attributes["enabled"] = "false"
+            if "--monitor" in words:
+                for op in resource.walk():
+                    if op.tag == "op" and op.get("name") == "monitor":
+                        op.attributes["enabled"] = "false"

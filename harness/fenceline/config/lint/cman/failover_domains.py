@@ -25,9 +25,12 @@ def cman_unknown_domain(config: SourceConfig, _budget: float) -> Iterator[Diagno
                 ),
             )
     known = {element.get("name") for element in root.walk() if element.tag == "clusternode"}
-    for element in domains.values() if known else ():
-        # cman-single-node-domain checks restricted domains
-        for node in element.all("failoverdomainnode") if element.get("restricted") != "1" else ():
+    if not known:
+        return
+    for element in domains.values():
+        if element.get("restricted") == "1":
+            continue  # cman-single-node-domain checks restricted domains
+        for node in element.all("failoverdomainnode"):
             if node.get("name") not in known:
                 yield diagnostic_at(
                     source.at(node.line),

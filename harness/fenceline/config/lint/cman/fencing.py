@@ -258,7 +258,9 @@ def check_fence_devices_and_links(config: SourceConfig, _budget: float) -> Itera
                 source.at(definition.line), message=f"{definition.get('name')} has no agent: it cannot fence any node"
             )
     linked = [element for element in nodes if any(True for _ in element.all("altname"))]
-    for node in nodes if linked else ():
+    if not linked:
+        return
+    for node in nodes:
         if node not in linked:
             yield diagnostic_at(
                 source.at(node.line),

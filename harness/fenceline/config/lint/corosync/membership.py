@@ -166,7 +166,9 @@ def check_vote_distribution(config: SourceConfig, _budget: float) -> Iterator[Di
     if corosync is None:
         return
     nodes = nodes_of(corosync)
-    for node in nodes if len(nodes) > 2 and not config.has_quorum_device else ():
+    if len(nodes) <= 2 or config.has_quorum_device:
+        return
+    for node in nodes:
         node_votes = node.last("quorum_votes", "quorum_votes:")
         if (
             node_votes is not None

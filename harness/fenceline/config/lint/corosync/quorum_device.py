@@ -25,7 +25,9 @@ def _setting(block: Directive, name: str) -> Directive | None:
 
 def _devices(config: SourceConfig) -> Iterator[Directive]:
     """Yield the ``quorum.device`` sections that name a model."""
-    for block in config.corosync.root.all("quorum") if config.corosync else ():
+    if not config.corosync:
+        return
+    for block in config.corosync.root.all("quorum"):
         yield from (device for device in block.all("device") if device.body is not None and _setting(device, "model"))
 
 

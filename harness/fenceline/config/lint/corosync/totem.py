@@ -254,7 +254,9 @@ def check_link_network(config: SourceConfig, _budget: float) -> Iterator[Diagnos
         for name in (ring_addresses(nodes[0]) if len(nodes) > 1 else ())
     }
     uniform_links = {name for name, networks in links.items() if None not in networks and len(set(networks)) == 1}
-    for name, networks in links.items() if uniform_links else ():
+    if not uniform_links:
+        return
+    for name, networks in links.items():
         outliers = [index for index, subnet in enumerate(networks) if networks.count(subnet) == 1]
         has_two_networks = None not in networks and len(set(networks)) == 2
         overlaps_other_link = set(networks) & {links[link][0] for link in uniform_links}

@@ -29,15 +29,16 @@ def database_not_durable(config: SourceConfig, _budget: float) -> Iterator[Diagn
         "innodb_flush_method": ("nosync", "littlesync"),
         "appendfsync": ("no",),
     }
-    for resource in config.cib.resources if config.cib else ():
-        if resource.type == "exportfs" and "async" in re.split(r"[,\s]+", resource.value("options")):
-            yield diagnostic_at(
-                resource.parameters["options"][1],
-                message=(
-                    f"{resource.id}: async acknowledges a write before it is on disk: a power cut loses it without "
-                    "the client noticing"
-                ),
-            )
+    if config.cib:
+        for resource in config.cib.resources:
+            if resource.type == "exportfs" and "async" in re.split(r"[,\s]+", resource.value("options")):
+                yield diagnostic_at(
+                    resource.parameters["options"][1],
+                    message=(
+                        f"{resource.id}: async acknowledges a write before it is on disk: a power cut loses it without "
+                        "the client noticing"
+                    ),
+                )
     if config.cib and any(resource.type == "galera" for resource in config.cib.resources):
         # With Galera the other nodes have the write.
         unsafe_values = {key: values for key, values in unsafe_values.items() if not key.startswith("innodb")}

@@ -146,7 +146,9 @@ def check_galera_membership(config: CibConfig, _budget: float) -> Iterator[Diagn
 def check_two_node_galera(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     """A two-node Galera cluster has no arbitrator, so the surviving node has no majority."""
     has_tie_breaker = any(re.search(r"\bpc\.(weight|ignore_)|\bgarbd?\b", file.source.text) for file in config.files)
-    for resource in config.cib.resources if len(config.members) == 2 and not has_tie_breaker else ():
+    if len(config.members) != 2 or has_tie_breaker:
+        return
+    for resource in config.cib.resources:
         if (
             resource.type == "galera"
             and resource.clone is not None
@@ -259,7 +261,9 @@ def check_galera_cluster_address(config: SourceConfig, _budget: float) -> Iterat
         for source, number, line in numbered_lines(config.service_files)
         if (match := re.match(r"\s*wsrep[_-]cluster[_-]address\s*=\s*([^#]*)", line))
     ]
-    for location, text in cluster_addresses if not uses_agent else ():
+    if uses_agent:
+        return
+    for location, text in cluster_addresses:
         names = {name.partition(":")[0] for name in text.removeprefix("gcomm://").partition("?")[0].split(",") if name}
         if not names:
             yield diagnostic_at(

@@ -45,7 +45,9 @@ def _uses_drbd(config: SourceConfig) -> bool:
 )
 def check_resource_fencing(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A DRBD resource has neither resource-level fencing nor quorum, so an outdated peer can be promoted."""
-    for resource in drbd_resources(config) if _uses_drbd(config) else ():
+    if not _uses_drbd(config):
+        return
+    for resource in drbd_resources(config):
         if resource.is_stacked:
             continue  # failover to a third site is manual
         policy = resource.value(("disk", "net"), "fencing")
@@ -109,7 +111,9 @@ def check_dopd(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
 def check_hosts(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """The ``on`` sections of a DRBD resource have a wrong host name or an unusable address."""
     members = {short_name(name) for name in config.members}
-    for resource in drbd_resources(config) if _uses_drbd(config) else ():
+    if not _uses_drbd(config):
+        return
+    for resource in drbd_resources(config):
         sections = [section for section in resource.block.all("on") if section.body is not None]
         names = {short_name(name) for section in sections for name in section.words[1:]}
         has_one_section_per_node = len(members) == len(sections) > 1
@@ -181,11 +185,12 @@ def check_undefined_resources(config: SourceConfig, _budget: float) -> Iterator[
         if token.startswith("drbddisk::")
     ]
     known, used = {block.words[1] for block in blocks}, {name for name, _ in references}
-    for name in sorted(used - known) if known - used else ():
-        yield diagnostic_at(
-            *(location for referenced, location in references if referenced == name),
-            message=f"there is no DRBD resource {name} (defined but unused: {', '.join(sorted(known - used))})",
-        )
+    if known - used:
+        for name in sorted(used - known):
+            yield diagnostic_at(
+                *(location for referenced, location in references if referenced == name),
+                message=f"there is no DRBD resource {name} (defined but unused: {', '.join(sorted(known - used))})",
+            )
     devices = {device for block in blocks for device in device_paths(block)}
     for device in (
         dict.fromkeys(mounted for mounted, _, _ in mounted_devices(config)) if blocks and used <= known else ()

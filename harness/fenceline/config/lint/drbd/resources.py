@@ -153,7 +153,9 @@ def check_become_primary_on(config: SourceConfig, _budget: float) -> Iterator[Di
         for file, directive in resource.all(("startup",), "become-primary-on")
     )
     clustered = config.cib is None or any(resource.type == "drbd" for resource in config.cib.resources)
-    for location, value in locations if clustered else ():
+    if not clustered:
+        return
+    for location, value in locations:
         yield diagnostic_at(
             location,
             message=(

@@ -159,7 +159,9 @@ def check_servers_checked(config: SourceConfig, _budget: float) -> Iterator[Diag
         if any("check" in tokens for _, tokens in section.all_or_defaults("default-server")):
             continue
         servers = section.all("server")
-        for location, tokens in servers if len(servers) > 1 else ():
+        if len(servers) <= 1:
+            continue
+        for location, tokens in servers:
             if "check" not in tokens and "backup" not in tokens:
                 yield diagnostic_at(
                     location,

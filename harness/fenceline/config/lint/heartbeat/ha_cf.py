@@ -311,15 +311,16 @@ def check_heartbeat_links(config: SourceConfig, _budget: float) -> Iterator[Diag
             )
     # {interface: (location of the ucast line, destination addresses) for each node}
     ends_by_interface: dict[str, list[tuple[str, set[str]]]] = {}
-    for file in config.ha_cf if len(config.ha_cf) == len(config.members) > 1 else ():
-        lines = [(line, arguments) for line, arguments in file.all("ucast") if len(arguments) > 1]
-        for interface in sorted({arguments[0] for _, arguments in lines}):
-            ends_by_interface.setdefault(interface, []).append(
-                (
-                    next(file.at(line) for line, arguments in lines if arguments[0] == interface),
-                    {arguments[1] for _, arguments in lines if arguments[0] == interface},
+    if len(config.ha_cf) == len(config.members) > 1:
+        for file in config.ha_cf:
+            lines = [(line, arguments) for line, arguments in file.all("ucast") if len(arguments) > 1]
+            for interface in sorted({arguments[0] for _, arguments in lines}):
+                ends_by_interface.setdefault(interface, []).append(
+                    (
+                        next(file.at(line) for line, arguments in lines if arguments[0] == interface),
+                        {arguments[1] for _, arguments in lines if arguments[0] == interface},
+                    )
                 )
-            )
     for interface, ends in ends_by_interface.items():
         if len(ends) == len(config.ha_cf) and all(
             addresses == ends[0][1] and len(addresses) == 1 for _, addresses in ends

@@ -75,7 +75,9 @@ def check_node_names(config: SourceConfig, _budget: float) -> Iterator[Diagnosti
     known, others = _node_names(config)
     locations = [file.source.at(line) for file in config.ha_cf for line, _ in file.all("node")]
     omitted = set().union(*others) - known - set(misspelled_nodes(config).values())
-    for name in sorted(omitted) if len(known) == 1 else ():
+    if len(known) != 1:
+        return
+    for name in sorted(omitted):
         if sum(name in names for names in others) > 1:
             yield diagnostic_at(
                 *locations,

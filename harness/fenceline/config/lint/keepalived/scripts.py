@@ -191,7 +191,9 @@ def check_untracked_scripts(config: SourceConfig, _budget: float) -> Iterator[Di
                     "does: when the service dies, the VIPs stay on a node that does not answer"
                 ),
             )
-    for file in config.keepalived if not tracked else ():
+    if tracked:
+        return
+    for file in config.keepalived:
         for block in file.root.all("vrrp_script", "vrrp_track_process"):
             yield diagnostic_at(
                 file.at(block),

@@ -136,7 +136,9 @@ def virtual_servers_differ(config: SourceConfig, _budget: float) -> Iterator[Dia
     seen: dict[tuple[tuple[str, ...], str], tuple[BlockFile, Directive]] = {}
     for file, server in _virtual_servers(config):
         first, first_server = seen.setdefault(_identity(server), (file, server))
-        for keyword, aliases in _SHARED_KEYWORDS.items() if first is not file else ():
+        if first is file:
+            continue
+        for keyword, aliases in _SHARED_KEYWORDS.items():
             setting, first_setting = server.last(keyword, *aliases), first_server.last(keyword, *aliases)
             if (setting.words[1:] if setting else ()) != (first_setting.words[1:] if first_setting else ()):
                 yield diagnostic_at(

@@ -34,7 +34,9 @@ def check_agent_address(config: CibConfig, _budget: float) -> Iterator[Diagnosti
     """An agent is configured with an address that does not move with it."""
     cib = config.cib
     by_address = address_resources(cib)
-    for resource in cib.resources if by_address else ():
+    if not by_address:
+        return
+    for resource in cib.resources:
         parameter = _ADDRESS_PARAMETERS.get(resource.type, "")
         colocated = colocated_units(cib, resource)
         colocated_addresses = [
@@ -42,7 +44,9 @@ def check_agent_address(config: CibConfig, _budget: float) -> Iterator[Diagnosti
             for address, vip_resources in by_address.items()
             if any(vip.top_level_id in colocated for vip in vip_resources)
         ]
-        for address in IPV4_ADDRESS.findall(resource.value(parameter)) if parameter and colocated_addresses else ():
+        if not parameter or not colocated_addresses:
+            continue
+        for address in IPV4_ADDRESS.findall(resource.value(parameter)):
             if address not in (*colocated_addresses, "0.0.0.0") and not (
                 resource.type in _LOOPBACK_ALLOWED and address.startswith("127.")
             ):

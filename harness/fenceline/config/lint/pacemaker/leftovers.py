@@ -87,7 +87,9 @@ def check_standby_nodes(config: CibConfig, _budget: float) -> Iterator[Diagnosti
             if is_true(attributes, mode, False):
                 yield diagnostic_at(attributes[mode][1], message=f"{name} is in {mode}: it {effect}")
     source = config.cib.source
-    for name, mode, _, line in _transient_node_states(parse_xml(source)) if source.text.lstrip()[:1] == "<" else ():
+    if source.text.lstrip()[:1] != "<":
+        return
+    for name, mode, _, line in _transient_node_states(parse_xml(source)):
         yield diagnostic_at(source.at(line), message=f"{name} is in {mode} until it restarts: it takes over nothing")
 
 
@@ -95,10 +97,11 @@ def check_standby_nodes(config: CibConfig, _budget: float) -> Iterator[Diagnosti
 def check_negative_stickiness(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A resource has negative stickiness."""
     locations: dict[str, list[str]] = {}
-    for resource in config.cib.resources if config.cib else ():
-        value, location = resource.meta.get("resource-stickiness", ("", ""))
-        if score_or_zero(value) < 0:
-            locations.setdefault(location, []).append(resource.id)
+    if config.cib:
+        for resource in config.cib.resources:
+            value, location = resource.meta.get("resource-stickiness", ("", ""))
+            if score_or_zero(value) < 0:
+                locations.setdefault(location, []).append(resource.id)
     for location, names in locations.items():
         yield diagnostic_at(
             location,
@@ -201,18 +204,19 @@ def check_maintenance_mode(config: SourceConfig, _budget: float) -> Iterator[Dia
 def check_stopped_resources(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A resource was manually stopped, demoted, unmanaged or put in maintenance."""
     locations: dict[str, list[str]] = {}
-    for resource in config.cib.resources if config.cib else ():
-        value, location = resource.meta.get("target-role", ("", ""))
-        if value.lower() == "stopped":
-            locations.setdefault(location, []).append(f"{resource.id} is stopped (target-role)")
-        if value.lower() in UNPROMOTED_ROLES and resource.clone is not None:
-            locations.setdefault(location, []).append(f"{resource.id} is never promoted (target-role={value})")
-        if "is-managed" in resource.meta and not is_true(resource.meta, "is-managed", True):
-            locations.setdefault(resource.meta["is-managed"][1], []).append(
-                f"{resource.id} is not managed (is-managed=false)"
-            )
-        if is_true(resource.meta, "maintenance", False):
-            locations.setdefault(resource.meta["maintenance"][1], []).append(f"{resource.id} is in maintenance")
+    if config.cib:
+        for resource in config.cib.resources:
+            value, location = resource.meta.get("target-role", ("", ""))
+            if value.lower() == "stopped":
+                locations.setdefault(location, []).append(f"{resource.id} is stopped (target-role)")
+            if value.lower() in UNPROMOTED_ROLES and resource.clone is not None:
+                locations.setdefault(location, []).append(f"{resource.id} is never promoted (target-role={value})")
+            if "is-managed" in resource.meta and not is_true(resource.meta, "is-managed", True):
+                locations.setdefault(resource.meta["is-managed"][1], []).append(
+                    f"{resource.id} is not managed (is-managed=false)"
+                )
+            if is_true(resource.meta, "maintenance", False):
+                locations.setdefault(resource.meta["maintenance"][1], []).append(f"{resource.id} is in maintenance")
     for location, problems in locations.items():
         yield diagnostic_at(location, message=f"{', '.join(problems)}: the cluster does not recover it")
 

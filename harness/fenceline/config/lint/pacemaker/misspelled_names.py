@@ -81,7 +81,9 @@ def check_agent_names(config: SourceConfig, _budget: float) -> Iterator[Diagnost
                         file.at_word(line, name),
                         message=f"{name} does not exist (did you mean {intended}?): the resource never starts",
                     )
-    for resource in config.cib.primitives if config.cib else ():
+    if not config.cib:
+        return
+    for resource in config.cib.primitives:
         known = _OCF_AGENTS if resource.provider == "heartbeat" else _AGENTS_BY_CLASS.get(resource.kind, ())
         intended = intended_name(resource.type.removesuffix(".service"), known)
         if intended and resource.type not in service_text:

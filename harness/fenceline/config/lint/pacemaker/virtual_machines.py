@@ -10,10 +10,11 @@ from fenceline.config.source.source_config import SourceConfig
 
 def _guests(config: SourceConfig) -> Iterator[tuple[str, str, str]]:
     """Yield (name, path of the definition file, file and line that set that path) for each virtual machine."""
-    for resource in config.cib.resources if config.cib else ():
-        definition = resource.parameters.get("config") or resource.parameters.get("xmfile")
-        if resource.type in ("VirtualDomain", "Xen") and definition:
-            yield resource.id, *definition
+    if config.cib:
+        for resource in config.cib.resources:
+            definition = resource.parameters.get("config") or resource.parameters.get("xmfile")
+            if resource.type in ("VirtualDomain", "Xen") and definition:
+                yield resource.id, *definition
     if config.cluster_conf is not None:
         source, root = config.cluster_conf
         yield from (

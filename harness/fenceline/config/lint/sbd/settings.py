@@ -102,7 +102,9 @@ def check_device_list(config: SourceConfig, _budget: float) -> Iterator[Diagnost
                 "it must reset"
             ),
         )
-    for resource in config.cib.resources if config.cib is not None else ():
+    if config.cib is None:
+        return
+    for resource in config.cib.resources:
         if parameter := next(
             (parameter for parameter in ("device", "path") if resource.value(parameter) in sbd_devices), ""
         ):
@@ -218,7 +220,9 @@ def check_devices_and_pacemaker_integration(config: SourceConfig, _budget: float
                 ),
             )
         watched = set(paths)
-        for device in config.cib.devices if config.cib else ():
+        if not config.cib:
+            continue
+        for device in config.cib.devices:
             device_list = device.value("sbd_device") or device.value("devices")
             written = {path for path in re.split(_DEVICE_SEPARATORS, device_list) if path}
             disks_differ = written and watched and written != watched

@@ -67,16 +67,17 @@ def check_activation_at_boot(config: CibConfig, _budget: float) -> Iterator[Diag
         for resource in managed
         if resource.value("vg_access_mode") == "tagging" or is_true(resource.parameters, "exclusive", False) or by_tags
     } - {""}
-    for file in config.service_files if tagged else ():
-        section = re.search(r"^\s*activation\s*\{", file.source.text, re.MULTILINE)
-        if section and not re.search(r"^\s*volume_list\s*=", file.source.text, re.MULTILINE):
-            yield diagnostic_at(
-                file.source.at(file.source.line_of(section.end() - 1)),
-                message=(
-                    f"volume_list is not set: every booting node activates {' '.join(sorted(tagged))} regardless of "
-                    "its tag, so it is active on two nodes at once"
-                ),
-            )
+    if tagged:
+        for file in config.service_files:
+            section = re.search(r"^\s*activation\s*\{", file.source.text, re.MULTILINE)
+            if section and not re.search(r"^\s*volume_list\s*=", file.source.text, re.MULTILINE):
+                yield diagnostic_at(
+                    file.source.at(file.source.line_of(section.end() - 1)),
+                    message=(
+                        f"volume_list is not set: every booting node activates {' '.join(sorted(tagged))} regardless "
+                        "of its tag, so it is active on two nodes at once"
+                    ),
+                )
     for source, number, line in numbered_lines(config.service_files if groups else ()):
         match = re.match(r"\s*(?:activation/)?(auto_activation_volume_list|volume_list)\s*=\s*\[([^]]*)\]", line)
         if not match:

@@ -33,31 +33,32 @@ def check_address_values(config: SourceConfig, _budget: float) -> Iterator[Diagn
             for element in root.walk()
             if element.tag == "ip" and element.get("address")
         ]
-    for resource in config.cib.resources if config.cib else ():
-        if resource.type not in ADDRESS_AGENTS:
-            continue
-        ip, mask = resource.value("ip"), resource.value("cidr_netmask")
-        if ":" not in ip and mask.isdecimal() and int(mask) > 32:
-            yield diagnostic_at(
-                resource.parameters["cidr_netmask"][1],
-                message=f"{resource.id}: cidr_netmask {mask} is larger than 32: the address never starts",
-            )
-        elif ":" not in ip and mask.isdecimal() and int(mask) < 8:
-            yield diagnostic_at(
-                resource.parameters["cidr_netmask"][1],
-                message=(
-                    f"{resource.id}: cidr_netmask {mask} is implausibly short: the node with the VIP treats remote "
-                    "hosts as local and cannot answer them"
-                ),
-            )
-        if "/" in ip and "$" not in ip:
-            yield diagnostic_at(
-                resource.parameters["ip"][1],
-                message=(
-                    f"{resource.id}: ip {ip} includes a mask, which belongs in cidr_netmask: the agent rejects the "
-                    "address and never starts"
-                ),
-            )
+    if config.cib:
+        for resource in config.cib.resources:
+            if resource.type not in ADDRESS_AGENTS:
+                continue
+            ip, mask = resource.value("ip"), resource.value("cidr_netmask")
+            if ":" not in ip and mask.isdecimal() and int(mask) > 32:
+                yield diagnostic_at(
+                    resource.parameters["cidr_netmask"][1],
+                    message=f"{resource.id}: cidr_netmask {mask} is larger than 32: the address never starts",
+                )
+            elif ":" not in ip and mask.isdecimal() and int(mask) < 8:
+                yield diagnostic_at(
+                    resource.parameters["cidr_netmask"][1],
+                    message=(
+                        f"{resource.id}: cidr_netmask {mask} is implausibly short: the node with the VIP treats remote "
+                        "hosts as local and cannot answer them"
+                    ),
+                )
+            if "/" in ip and "$" not in ip:
+                yield diagnostic_at(
+                    resource.parameters["ip"][1],
+                    message=(
+                        f"{resource.id}: ip {ip} includes a mask, which belongs in cidr_netmask: the agent rejects the "
+                        "address and never starts"
+                    ),
+                )
     for text, location in vips:
         if not is_address(text.partition("/")[0]):
             yield diagnostic_at(location, message=f"{text} is not a valid address: it never starts")
@@ -83,9 +84,10 @@ def check_address_values(config: SourceConfig, _budget: float) -> Iterator[Diagn
 
 def _vips_with_masks(config: SourceConfig) -> Iterator[tuple[str, str]]:
     """Yield (VIP with its mask, location) from the CIB, keepalived.conf and haresources."""
-    for resource in config.cib.resources if config.cib else ():
-        if resource.type in ADDRESS_AGENTS and "ip" in resource.parameters:
-            yield f"{resource.value('ip')}/{resource.value('cidr_netmask')}", resource.parameters["ip"][1]
+    if config.cib:
+        for resource in config.cib.resources:
+            if resource.type in ADDRESS_AGENTS and "ip" in resource.parameters:
+                yield f"{resource.value('ip')}/{resource.value('cidr_netmask')}", resource.parameters["ip"][1]
     for file in config.keepalived:
         yield from (
             (address.name, file.at(address))

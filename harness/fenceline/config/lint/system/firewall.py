@@ -71,7 +71,9 @@ def check_cluster_ports(config: SourceConfig, _budget: float) -> Iterator[Diagno
         drops = [
             source.at(number) for source, number, line in numbered_lines([file]) if _DEFAULT_DROP.match(line.strip())
         ]
-        for product, protocol, port in dict.fromkeys(_cluster_traffic(config)) if drops else ():
+        if not drops:
+            continue
+        for product, protocol, port in dict.fromkeys(_cluster_traffic(config)):
             names = ("vrrp", "112") if protocol == "vrrp" else (protocol,)  # 112 is VRRP's IP protocol number.
             if not any(_accepts(file, name, port) for name in names):
                 yield diagnostic_at(

@@ -41,7 +41,9 @@ def check_listen_address(config: SourceConfig, _budget: float) -> Iterator[Diagn
     floating, fixed = floating_addresses(config), node_addresses(config)
     networks = {network_24(address) for address in floating}
     types = {resource.type.partition("@")[0] for resource in config.cib.resources} if config.cib else set()
-    for file in config.service_files if floating else ():
+    if not floating:
+        return
+    for file in config.service_files:
         text = file.source.text
         # An application that runs on every node may use the node's address as its source address.
         fails_over = config.cib is None or any(type_ in (file.path_on_node or file.name) for type_ in types)
@@ -100,7 +102,9 @@ def check_listener_start_order(config: CibConfig, _budget: float) -> Iterator[Di
         return
     for source, number, line in numbered_lines(config.service_files):
         match = LISTEN_DIRECTIVE.match(line.partition("#")[0])
-        for address in IPV4_ADDRESS.findall(match[1]) if match else ():
+        if not match:
+            continue
+        for address in IPV4_ADDRESS.findall(match[1]):
             for provider in by_address.get(address, ()):
                 names = [resource.id for resource in cib.primitives_in[provider.top_level_id]]
                 early = next(

@@ -41,7 +41,9 @@ def check_port_conflicts(config: CibConfig, _budget: float) -> Iterator[Diagnost
         resources = [
             resource for resource in config.cib.resources if re.fullmatch(agent, resource.type.removesuffix(".service"))
         ]
-        for file in config.service_files if len(resources) == 1 else ():
+        if len(resources) != 1:
+            continue
+        for file in config.service_files:
             # The port in a client section is not one to listen on. Blank the section, but keep the line numbers.
             text = re.sub(
                 r"(?ms)^\[(?:client|mysql)\b.*?(?=^\[|\Z)", lambda match: "\n" * match[0].count("\n"), file.source.text

@@ -90,7 +90,9 @@ def check_clone_colocated_with_primitive(config: CibConfig, _budget: float) -> I
             score_or_zero(colocation.get("score", "INFINITY")) >= INFINITY
             and colocation.get("rsc-role").lower() in ANY_ROLE
         )
-        for unit, with_unit in cib.dependencies(colocation) if is_mandatory else ():
+        if not is_mandatory:
+            continue
+        for unit, with_unit in cib.dependencies(colocation):
             if (
                 unit in cib.clones
                 and with_unit in cib.primitives_in.keys() - cib.clones.keys()

@@ -78,7 +78,9 @@ def check_parameter_values(config: CibConfig, _budget: float) -> Iterator[Diagno
     """A fence device has too few privileges, a floating address, conflicting delays or no host check."""
     cib = config.cib
     floating = floating_addresses(config)
-    for device in cib.devices if has_fencing(cib) else ():
+    if not has_fencing(cib):
+        return
+    for device in cib.devices:
         address_parameter = next((name for name in _PARAMETER_ALIASES["ip"] if name in device.parameters), "")
         if device.value("privlvl").lower() in ("user", "callback"):
             yield diagnostic_at(

@@ -87,7 +87,9 @@ def check_bmc_targets(config: CibConfig, _budget: float) -> Iterator[Diagnostic]
         for directive in node.body or ()
         if directive.name.startswith("ring")
     }
-    for device in cib.devices if has_fencing(cib) else ():
+    if not has_fencing(cib):
+        return
+    for device in cib.devices:
         if device.type not in BMC_AGENTS or not _endpoint(device)[0]:
             continue
         targets = [host for host in fence_targets(device) if host.split(".")[0] in members]
@@ -197,7 +199,9 @@ def check_startup_options(config: CibConfig, _budget: float) -> Iterator[Diagnos
 @cib_rule("fence-method-cycle", "fence_ipmilan(8): method", SHOWN_BY_HANG)
 def check_power_cycle(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     """A device uses method=cycle, which reports success without confirming that the node is off."""
-    for device in config.cib.devices if has_fencing(config.cib) else ():
+    if not has_fencing(config.cib):
+        return
+    for device in config.cib.devices:
         if device.value("method").lower() == "cycle":
             yield diagnostic_at(
                 device.location_of("method"),
@@ -216,7 +220,9 @@ def check_unfencing(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     """
     cib = config.cib
     is_script = any(file.kind == "pcs" for file in config.files)
-    for device in cib.devices if has_fencing(cib) and not is_script else ():
+    if not has_fencing(cib) or is_script:
+        return
+    for device in cib.devices:
         if device.type in RESERVATION_AGENTS and device.meta.get("provides", ("", ""))[0] != "unfencing":
             yield diagnostic_at(
                 device.location,
@@ -245,7 +251,9 @@ def check_fenced_disks(config: CibConfig, _budget: float) -> Iterator[Diagnostic
     }
     # Other devices may power off the whole node.
     has_other_devices = any(candidate not in reservation_devices for candidate in cib.devices)
-    for resource in cib.resources if has_fencing(cib) and reservation_devices and not has_other_devices else ():
+    if not has_fencing(cib) or not reservation_devices or has_other_devices:
+        return
+    for resource in cib.resources:
         disk = re.sub(r"-part\d+$", "", resource.value("device")) if resource.type == "Filesystem" else ""
         if (
             disk.startswith("/dev/disk/")
@@ -286,7 +294,9 @@ def check_storage_only_fencing(config: CibConfig, _budget: float) -> Iterator[Di
 @cib_rule("fence-device-stopped", "Pacemaker Explained, Fencing: a device that is disabled is not used", SHOWN_BY_HANG)
 def check_device_stopped(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     """A fence device is disabled by its target-role."""
-    for device in config.cib.devices if has_fencing(config.cib) else ():
+    if not has_fencing(config.cib):
+        return
+    for device in config.cib.devices:
         value, location = device.meta.get("target-role", ("", ""))
         if value.lower() == "stopped":
             targets = fence_targets(device)

@@ -46,7 +46,9 @@ def check_isolating_device(config: CibConfig, _budget: float) -> Iterator[Diagno
     """A node has only devices that do not isolate it, such as fence_kdump."""
     cib = config.cib
     all_levels = [level for block in cib.root.all("fencing-topology") for level in block.all("fencing-level")]
-    for node in config.members if cib.is_on("stonith-enabled", True) else ():
+    if not cib.is_on("stonith-enabled", True):
+        return
+    for node in config.members:
         node_levels = [level for level in all_levels if node in level_targets(cib, config.members, level)[1]]
         names = {name for level in node_levels for name in level_devices(level)}
         if node_levels:

@@ -75,10 +75,11 @@ def check_requires_fencing(config: CibConfig, _budget: float) -> Iterator[Diagno
     """A resource may start before the lost node has been fenced."""
     cib = config.cib
     locations: dict[tuple[str, str], list[str]] = {}
-    for resource in cib.resources if has_fencing(cib) else ():
-        value, location = resource.meta.get("requires", ("", ""))
-        if value.lower() in ("nothing", "quorum") and resource.clone is None and not resource.is_remote:
-            locations.setdefault((location, value), []).append(resource.id)
+    if has_fencing(cib):
+        for resource in cib.resources:
+            value, location = resource.meta.get("requires", ("", ""))
+            if value.lower() in ("nothing", "quorum") and resource.clone is None and not resource.is_remote:
+                locations.setdefault((location, value), []).append(resource.id)
     for (location, value), names in locations.items():
         yield diagnostic_at(
             location,
@@ -93,7 +94,9 @@ def check_requires_fencing(config: CibConfig, _budget: float) -> Iterator[Diagno
 @rule("test-only-fence-agent", "the agent's own metadata: for tests only", SHOWN_BY_HANG)
 def check_test_agent(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A fence device uses an agent that is meant only for testing."""
-    for device in config.cib.devices if config.cib else ():
+    if not config.cib:
+        return
+    for device in config.cib.devices:
         if device.type in TEST_ONLY_AGENTS:
             yield diagnostic_at(
                 device.location,
@@ -319,7 +322,9 @@ def check_excessive_delay(config: CibConfig, _budget: float) -> Iterator[Diagnos
     ]
     if (priority_delay := config.option("priority-fencing-delay")) is not None:
         settings.append(("priority-fencing-delay", priority_delay.value, priority_delay.location))
-    for option, value, location in settings if has_fencing(cib) else ():
+    if not has_fencing(cib):
+        return
+    for option, value, location in settings:
         # pcmk_delay_base may give one delay per node, as in "node1:0s;node2:30s".
         delay_s = max(
             (parse_seconds(part.rpartition(":")[2]) or 0.0 for part in re.split(r"[;\s]+", value)), default=0.0

@@ -90,7 +90,9 @@ def _device_address(device: Primitive) -> str:
 def check_shared_outlet(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     """One outlet or virtual machine is mapped to two nodes."""
     seen: dict[tuple[str, str], tuple[str, str]] = {}
-    for device in config.cib.devices if has_fencing(config.cib) else ():
+    if not has_fencing(config.cib):
+        return
+    for device in config.cib.devices:
         location = next(
             (
                 device.location_of(parameter)
@@ -101,7 +103,9 @@ def check_shared_outlet(config: CibConfig, _budget: float) -> Iterator[Diagnosti
         )
         # Each hypervisor has its own namespace of guest names.
         controller = _device_address(device) if is_pdu(device.type) or _device_address(device) else device.id
-        for host, plug in device_plugs(device) if device.type not in BMC_AGENTS else ():
+        if device.type in BMC_AGENTS:
+            continue
+        for host, plug in device_plugs(device):
             first, first_location = seen.setdefault((controller, plug), (host, location))
             if first != host:
                 yield diagnostic_at(

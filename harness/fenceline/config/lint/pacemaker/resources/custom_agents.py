@@ -59,7 +59,9 @@ def check_custom_agent_exit_codes(config: CibConfig, _budget: float) -> Iterator
     for script in custom_agents(config):
         users = [resource.id for resource in config.cib.resources if script.runs(resource)]
         text = script.file.source.text
-        for match in _FUNCTION.finditer(text) if users else ():
+        if not users:
+            continue
+        for match in _FUNCTION.finditer(text):
             is_monitor, is_stop = (
                 re.search(pattern, match[1], re.IGNORECASE) for pattern in ("monitor|status|probe", "stop")
             )
