@@ -213,3 +213,8 @@ script/test -q --integration: >-
   The benchmark's ground truth ended in an outage of 0 s. The likely cause is fixed: it repeated an old failed request at the end of the log.
 features/known_bad/debian_13.feature::test_gfs2_stays_frozen_because_dlm_stonith_cannot_load_its_library: >-
   The records could not be read back from the frozen file system. The scenario now lets the node return first.
+features/databases/paf.feature::test_a_lagging_replica_is_promoted_if_it_is_the_only_candidate: >-
+  scenario error: its last step rebooted a second node before the first had rejoined, so the cluster lost its quorum. It now waits.
+features/databases/paf.feature::test_no_replica_is_promoted_when_the_data_disk_of_the_primary_is_full: >-
+  true finding: a checkpoint on the full disk crashed PostgreSQL, and the node was then fenced at every boot. The scenario is about the
+  time before a checkpoint, and now starts just after one.

@@ -103,6 +103,8 @@ Feature: PostgreSQL streaming replication under Pacemaker
     And the primary is switched on
     Then the replica is promoted within 60 seconds
     And acknowledged records of "pgsql" are lost
+    # Until then, the reboot would leave the new primary without quorum.
+    And the primary rejoins within 60 seconds
     When the second replica is rebooted
 
   # This stands for a postgresql.service that was left enabled.
@@ -146,6 +148,7 @@ Feature: PostgreSQL streaming replication under Pacemaker
     And no acknowledged record of "pgsql" is lost
 
   # PostgreSQL keeps running and rejects the writes. PAF's monitor writes nothing.
+  # That lasts until the next checkpoint, which crashes PostgreSQL. So the scenario starts just after one.
   @known_bad
   Scenario: No replica is promoted when the data disk of the primary is full
     Given the topology "pgsql-paf" is up and "pgsql" is answering, with
@@ -153,6 +156,7 @@ Feature: PostgreSQL streaming replication under Pacemaker
       services: {pgsql: {failover_budget: 30s}}
       """
     And the invariant "failover budget" is expected to be violated
+    And the command "psql -U postgres -c checkpoint" is run on the primary
     When the data disk of the primary is full
     Then the invariant "failover budget" is violated within 60 seconds
 
@@ -176,6 +180,7 @@ Feature: PostgreSQL streaming replication under Pacemaker
               monitor: 5s
               parameters: {disks: /srv/pgsql, min_disk_free: 8M, disk_unit: M, delay: 1s}
       """
+    And the command "psql -U postgres -c checkpoint" is run on the primary
     When the data disk of the primary is full
     Then a replica is promoted within 60 seconds
     And no acknowledged record of "pgsql" is lost
