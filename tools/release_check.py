@@ -18,7 +18,7 @@ import sys
 from collections import Counter
 from collections.abc import Iterable, Iterator
 from concurrent.futures import ThreadPoolExecutor, as_completed
-from dataclasses import asdict, dataclass, field
+from dataclasses import asdict, dataclass, field, replace
 from datetime import UTC, datetime
 from fnmatch import fnmatch
 from pathlib import Path
@@ -163,7 +163,8 @@ def run(check: Check, commit: str) -> Result | None:
     check.folder.mkdir(parents=True)
     if check.plan:
         (check.folder / "plan.yaml").write_text(yaml.safe_dump(check.plan))
-    begun, command = datetime.now(UTC), [word.format(folder=check.folder) for word in shlex.split(check.command)]
+    command = [word.replace("{folder}", str(check.folder)) for word in shlex.split(check.command)]
+    begun = datetime.now(UTC)
     with (check.folder / "output.txt").open("w") as output:
         status = subprocess.run(command, cwd=ROOT, stdin=subprocess.DEVNULL, stdout=output, stderr=output).returncode
     is_pytest = "--junitxml" in check.command
@@ -172,6 +173,20 @@ def run(check: Check, commit: str) -> Result | None:
     rows = seeded_defects.matrix(sorted(check.folder.glob("runs/2*"))) if check.part == "features" else []
     seconds, when = round((datetime.now(UTC) - begun).total_seconds()), begun.isoformat(timespec="minutes")
     return Result(check.part, check.name, commit, when, seconds, outcomes_in(check, status), list(map(asdict, rows)))
+
+
+def run_or_repeat(check: Check, commit: str, earlier: Result | None) -> Result | None:
+    """Run ``check``, or only the scenarios of a feature file that failed in ``earlier``.
+
+    The other outcomes are kept, so the combined result has the earlier commit.
+    """
+    if earlier is None or check.part != "features" or check.name in earlier.failures:
+        return run(check, commit)
+    command = check.command.replace(check.name, shlex.join(earlier.failures), 1)
+    if (result := run(replace(check, command=command), earlier.commit)) is None:
+        return None
+    defects = {(row["scenario"], row["topology"]): row for row in (*earlier.defects, *result.defects)}
+    return replace(result, outcomes=earlier.outcomes | result.outcomes, defects=list(defects.values()))
 
 
 def _last_line(check: Check) -> str:
@@ -247,9 +262,12 @@ def _record(check: Check, result: Result) -> None:
         print(f"  {name}: {text}", flush=True)
 
 
-def _run_all(checks: list[Check], jobs: int, commit: str) -> None:
+def _run_all(checks: list[Check], jobs: int, earlier: dict[tuple[str, str], Result]) -> None:
+    commit = _git("rev-parse", "--short=8", "HEAD")
     with ThreadPoolExecutor(jobs) as pool:
-        futures = {pool.submit(run, check, commit): check for check in checks}
+        futures = {
+            pool.submit(run_or_repeat, check, commit, earlier.get((check.part, check.name))): check for check in checks
+        }
         try:
             for future in as_completed(futures):
                 if (result := future.result()) is None:
@@ -284,14 +302,14 @@ def main() -> int:
     parser.add_argument("-j", "--jobs", type=int, default=2, help="simulations at a time (default: 2)")
     options = parser.parse_args()
     try:
-        checks, done = list(all_checks()), _latest(_results_since(options.since))
+        checks, earlier = list(all_checks()), _latest(_results_since(options.since))
     except subprocess.CalledProcessError:
         parser.error(f"--since: {options.since} is not a commit of this clone; see git log")
     for text in options.text:
         if not any(check.matches(text) for check in checks):
             parser.error(f"no check is called {text!r}; for a part of a name, write '*{text}*'")
     chosen = [check for check in checks if not options.text or any(map(check.matches, options.text))]
-    done = {key: result for key, result in done.items() if not (options.strict and result.failures)}
+    done = {key for key, result in earlier.items() if not (options.strict and result.failures)}
     selected = [check for check in chosen if (check.part, check.name) not in done and not options.status]
     if selected and (changes := _git("status", "--porcelain", "--", *_CODE)):
         parser.error(f"a result must belong to a commit; commit these first:\n{changes}")
@@ -299,7 +317,7 @@ def main() -> int:
     try:
         for part in PARTS:  # machines in real time need the host to themselves
             jobs = options.jobs if part in ("features", "episodes") else 1
-            _run_all([check for check in selected if check.part == part], jobs, _git("rev-parse", "--short=8", "HEAD"))
+            _run_all([check for check in selected if check.part == part], jobs, earlier)
     except KeyboardInterrupt:
         print("interrupted; the same command continues")
         write_pages(checks)

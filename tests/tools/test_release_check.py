@@ -84,3 +84,20 @@ def test_a_strict_run_fails_despite_an_explanation_and_repeats_the_failure(monke
     for command, status in (("false", 1), ("true", 0)):
         monkeypatch.setattr(release_check, "all_checks", lambda command=command: [Check("tests", "a", command)])
         assert release_check.main() == status
+
+
+@pytest.mark.parametrize(
+    ("failed", "arguments", "commit", "outcomes"),
+    [
+        (["X::b[1 {s}]"], "X::b[1 {s}]", "old", {"X::a": "PASS", "X::b[1 {s}]": "PASS"}),
+        (["X::c"], "X::c", "old", {"X::a": "PASS", "X::b[1 {s}]": "PASS", "X::c": "bad"}),  # it did not run
+        (["X::c", "X"], "X", "new", {"X::b[1 {s}]": "PASS"}),  # pytest itself failed
+    ],
+)
+def test_only_the_failed_scenarios_of_a_file_are_repeated(monkeypatch, failed, arguments, commit, outcomes):
+    monkeypatch.setattr(release_check, "outcomes_in", lambda *_: {"X::b[1 {s}]": "PASS"})
+    check = Check("features", "X", "echo X")
+    earlier = Result("features", "X", "old", "", 1, {"X::a": "PASS"} | dict.fromkeys(failed, "bad"))
+    result = release_check.run_or_repeat(check, "new", earlier)
+    assert (check.folder / "output.txt").read_text() == f"{arguments}\n"
+    assert (result.commit, result.outcomes) == (commit, outcomes)
