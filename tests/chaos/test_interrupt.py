@@ -112,7 +112,7 @@ def test_an_episode_that_has_its_verdict_is_kept_and_its_teardown_is_finished(tm
         "--driver=uml",
     ) as process:
         output = process.communicate(timeout=WAIT_TIMEOUT_S)[0]
-    assert process.returncode == 130 and "1 episodes: 1 PASS" in output, output
+    assert process.returncode == 130 and "1 episode: 1 PASS" in output, output
     assert (tmp_path / "down").exists()
 
 

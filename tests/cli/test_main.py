@@ -355,7 +355,7 @@ def test_an_interrupted_chaos_run_exits_with_130(tmp_path, monkeypatch, capsys):
     monkeypatch.chdir(tmp_path)
     monkeypatch.setattr(chaos, "console_runner", fake_runner)
     assert main(["chaos", "run", "web-iscsi", "--for", "1h"]) == 130
-    assert "1 episodes: 1 PASS" in capsys.readouterr().out
+    assert "1 episode: 1 PASS" in capsys.readouterr().out
 
 
 def test_an_internal_error_shows_a_traceback_only_on_request(monkeypatch, capsys):

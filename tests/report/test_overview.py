@@ -322,3 +322,10 @@ def test_the_t_test_gives_the_value_for_students_sleep_data():
 def test_the_benchmark_finds_a_step_in_moderate_noise():
     noise = dict(regression_detection.noises())["Synthetic: normal, ± 5 %"]
     assert regression_detection.rates(noise, day=[5], trials=10, seed=1) == [1, 1, 0, 0]
+
+
+@pytest.mark.parametrize(
+    ("seconds", "verdict", "is_explained"), [(90, "PASS", True), (90, "FAIL", False), (9, "PASS", False)]
+)
+def test_a_pass_above_the_budget_is_explained(seconds, verdict, is_explained):
+    assert ("that budget does not apply" in overview([figures(1, seconds, verdict)]).sentence) is is_explained

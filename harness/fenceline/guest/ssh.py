@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import base64
 import contextlib
+import logging
 import shlex
 import socket
 import textwrap
@@ -19,6 +20,9 @@ from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PrivateKey
 
 from fenceline.core.clock import HOST_CLOCK, Clock
 from fenceline.core.errors import ClusterError, CommandFailed, MachineError, Timeout
+
+# Faults break connections, and callers get that as an error. Without a handler, Python would also print it.
+logging.getLogger("paramiko").addHandler(logging.NullHandler())
 
 _TCP_USER_TIMEOUT_MS = 5000
 #: The length of an Ed25519 secret (RFC 8032, 5.1.5).

@@ -181,10 +181,13 @@ class Overview:
         if down := sum(not row.downtime.is_over for row in current if row.downtime):
             parts.append(f"in {down} the service did not return")
         elif measured := [row for row in current if row.share and row.kind is RunKind.SCENARIO]:
-            cells = max(measured, key=lambda row: row.share or 0.0).cells
+            highest = max(measured, key=lambda row: row.share or 0.0)
+            cells = highest.cells
             parts.append(
                 f"the highest use of a downtime budget is {cells['Used']} ({cells['Downtime']} of {cells['Budget']})"
             )
+            if highest.verdict is Verdict.PASS and (highest.share or 0.0) > 1:
+                parts[-1] += ", which includes time to which that budget does not apply"
             if any(row.kind is not RunKind.SCENARIO for row in current):
                 parts[-1] += ", not counting chaos and seeded defects"
         return "; ".join(parts) + "."

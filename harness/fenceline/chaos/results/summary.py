@@ -177,7 +177,7 @@ class CampaignSummary:
         parts = [f"{count} {verdict}" for verdict, count in self.counts.most_common()]
         if unfinished := len(self.episodes) - self.counts.total():
             parts.append(f"{unfinished} unfinished")
-        return f"{len(self.episodes)} episodes: {', '.join(parts)}"
+        return f"{len(self.episodes)} episode{'s' * (len(self.episodes) != 1)}: {', '.join(parts)}"
 
     @property
     def inconclusive_reason(self) -> str | None:

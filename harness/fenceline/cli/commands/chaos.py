@@ -278,7 +278,10 @@ def print_outcomes(outcomes: list[Outcome]) -> int:
     for outcome in outcomes:
         print(f"{outcome.verdict:8}{Path(outcome.folder).name}\n        {outcome.reason}")
     counts = {verdict: sum(outcome.verdict is verdict for outcome in outcomes) for verdict in Verdict}
-    print(f"{len(outcomes)} episodes: " + ", ".join(f"{count} {verdict}" for verdict, count in counts.items() if count))
+    print(
+        f"{len(outcomes)} episode{'s' * (len(outcomes) != 1)}: "
+        + ", ".join(f"{count} {verdict}" for verdict, count in counts.items() if count)
+    )
     if counts[Verdict.FAIL]:
         return VIOLATED
     if not counts[Verdict.PASS]:

@@ -47,7 +47,7 @@ def _updated_history(args: argparse.Namespace) -> Iterator[sqlite3.Connection]:
             yield db
     except sqlite3.Error as error:
         raise NoHistoryError(f"{path}: not a usable history: {error}") from error
-    log_progress(f"{count} runs, {new_count} of them new in {path}")
+    log_progress(f"{count} run{'s' * (count != 1)}, {new_count} of them new in {path}")
 
 
 def report(args: argparse.Namespace) -> int:
