@@ -9,6 +9,7 @@ import re
 import shutil
 import socket
 import subprocess
+import threading
 from xml.etree import ElementTree as ET
 
 import pytest
@@ -215,10 +216,20 @@ def test_parse_qmp_messages(line, runs):
 def test_incoming_machine_counts_as_running_only_after_resume(tmp_path):
     """Also, a machine whose QEMU was killed stops counting as running."""
     reports: queue.Queue[bool] = queue.Queue()
+
+    def report(runs):
+        reports.put(runs)
+        if not runs:
+            raise EOFError  # or the watch would keep reconnecting during later tests
+
+    def watch():
+        with contextlib.suppress(EOFError):
+            MachineWatch("guest-1", report, str(tmp_path)).run()
+
     with socket.socket(socket.AF_UNIX) as server:
         server.bind(str(tmp_path / "guest-1"))
         server.listen()
-        MachineWatch("guest-1", reports.put, str(tmp_path)).start()
+        threading.Thread(target=watch, daemon=True).start()
         monitor, _ = server.accept()
         with monitor:
             monitor.sendall(b'{"QMP": {}}\n{"return": {}}\n{"return": {"running": false, "status": "inmigrate"}}\n')

@@ -291,6 +291,7 @@ def test_a_virtual_machine_has_its_address_and_its_port_where_it_runs(pipe, monk
     from fenceline.daemons.virtual_machine import watch
 
     monkeypatch.setitem(sys.modules, "machinewatch", watch)  # as the seed puts it beside the agent
+    monkeypatch.setattr(watch.MachineWatch, "start", lambda _: None)  # it would outlive the test
     running_agent = agent.Agent({"machines": {"guest-1": {"ip": "192.168.87.201", "port": 8081}}}, pipe[1])
 
     def take_reports():
