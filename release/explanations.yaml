@@ -218,3 +218,5 @@ features/databases/paf.feature::test_a_lagging_replica_is_promoted_if_it_is_the_
 features/databases/paf.feature::test_no_replica_is_promoted_when_the_data_disk_of_the_primary_is_full: >-
   true finding: a checkpoint on the full disk crashed PostgreSQL, and the node was then fenced at every boot. The scenario is about the
   time before a checkpoint, and now starts just after one.
+features/known_bad/drbd.feature::test_cutting_heartbeat_and_replication_without_fencing_causes_a_split_brain: >-
+  harness error: the repair tried to reconnect 18 ms after DRBD had reported the split brain. It now waits for StandAlone.

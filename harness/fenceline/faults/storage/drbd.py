@@ -92,9 +92,13 @@ def repair_split_brain(cluster: ClusterHandle, resource: str, victim: str) -> No
     if role == "Primary":
         raise FaultError(f"{victim} is primary of {resource}: its changes can't be discarded while the disk is in use")
     survivor = next(node for node in cluster.topology.cluster_nodes if node != victim)
+    # DRBD reports a split brain before it has dropped the connection, and refuses a new one until it has.
+    disconnect = (
+        f"drbdadm disconnect {resource}; for _ in $(seq 100); do "
+        f"drbdadm cstate {resource} | grep -q StandAlone && break; sleep 0.1; done"
+    )
     cluster.session(victim).run(
-        f"drbdadm disconnect {resource}; drbdadm secondary {resource} && drbdadm connect --discard-my-data {resource}",
-        within=30,
+        f"{disconnect}; drbdadm secondary {resource} && drbdadm connect --discard-my-data {resource}", within=30
     )
     # A node that is already waiting for a connection would refuse the command.
     cluster.session(survivor).run(
