@@ -97,13 +97,12 @@ def repair_split_brain(cluster: ClusterHandle, resource: str, victim: str) -> No
         f"drbdadm disconnect {resource}; for _ in $(seq 100); do "
         f"drbdadm cstate {resource} | grep -q StandAlone && break; sleep 0.1; done"
     )
+    for node in (victim, survivor):
+        cluster.session(node).run(disconnect, within=30)
     cluster.session(victim).run(
-        f"{disconnect}; drbdadm secondary {resource} && drbdadm connect --discard-my-data {resource}", within=30
+        f"drbdadm secondary {resource} && drbdadm connect --discard-my-data {resource}", within=30
     )
-    # A node that is already waiting for a connection would refuse the command.
-    cluster.session(survivor).run(
-        f"case $(drbdadm cstate {resource}) in StandAlone) drbdadm connect {resource};; esac", within=30
-    )
+    cluster.session(survivor).run(f"drbdadm connect {resource}", within=30)
 
 
 @fault
