@@ -41,7 +41,7 @@ from fenceline.faults import FAULTS
 from fenceline.faults.samples import chaos_samples
 from fenceline.judge.verdict import load_run
 from fenceline.model.documents import parse_yaml
-from fenceline.model.event import Expectation
+from fenceline.model.event import Declaration
 from fenceline.model.impact import Impact
 
 _DRIVER, _PROFILE = "virtual", "everything"
@@ -173,7 +173,7 @@ def seeded_defects(runs: Path) -> Iterator[SeededDefect]:
     for path in sorted(runs.rglob("run.json")):
         facts, (events, _) = json.loads(path.read_text()), load_run(path.parent)
         invariants = frozenset(
-            event.invariant for event in events if isinstance(event, Expectation) and event.invariant
+            event.invariant for event in events if isinstance(event, Declaration) and event.invariant
         )
         if not invariants:
             continue

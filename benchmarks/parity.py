@@ -20,7 +20,7 @@ import tempfile
 from pathlib import Path
 
 from fenceline.judge.verdict import load_run
-from fenceline.model.event import Expectation, is_event
+from fenceline.model.event import Declaration, is_event
 from fenceline.model.run_folder import read_run_facts
 from fenceline.model.verdict import time_scale_text
 
@@ -99,7 +99,7 @@ def record(rows: list[Row], runs: Path) -> None:
     for path in sorted(runs.glob("2*/verdict.json")):
         facts, verdict = read_run_facts(path.parent), json.loads(path.read_text())
         driver = facts.get("driver_used") or facts["driver"]
-        optional = {event.invariant for event in load_run(path.parent)[0] if is_event(Expectation, always=False)(event)}
+        optional = {event.invariant for event in load_run(path.parent)[0] if is_event(Declaration, always=False)(event)}
         violated = sorted(
             result["check"]
             for result in verdict["results"]

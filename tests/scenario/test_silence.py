@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 from fenceline.core.errors import ClusterError, ClusterSilent
-from fenceline.judge.expectations import check
+from fenceline.judge.declarations import check
 from fenceline.judge.invariants.cluster_answers import status_timeout_s
 from fenceline.judge.timeline.history import History
 from fenceline.model.load import load_topology

@@ -8,7 +8,7 @@ from pathlib import Path
 
 from fenceline.judge import judge, load_run
 from fenceline.judge.registry import all_invariants
-from fenceline.model.event import Expectation
+from fenceline.model.event import Declaration
 from fenceline.model.load import TopologyError
 from fenceline.model.run_folder import AlteredRunError, read_run_facts, reporting_bad_events
 from fenceline.model.verdict import Verdict
@@ -76,8 +76,8 @@ def matrix(folders: Iterable[Path]) -> list[Row]:
             continue
         if not any(event.kind == "scenario.end" for event in events):
             continue
-        expected = [event for event in events if isinstance(event, Expectation) and event.invariant]
-        without_expectations = [event for event in events if not (isinstance(event, Expectation) and event.invariant)]
+        expected = [event for event in events if isinstance(event, Declaration) and event.invariant]
+        without_expectations = [event for event in events if not (isinstance(event, Declaration) and event.invariant)]
         with reporting_bad_events(folder):
             judgement = judge(without_expectations, topology)
         if judgement.verdict in (Verdict.BROKEN, Verdict.INVALID):

@@ -20,7 +20,7 @@ from fenceline.faults import FAULTS
 from fenceline.faults.parameters import parse_parameters
 from fenceline.guest.ssh import Result
 from fenceline.judge.registry import INVARIANTS
-from fenceline.model.event import E, Event, Expectation, LoggedLine, events_of
+from fenceline.model.event import Declaration, E, Event, LoggedLine, events_of
 from fenceline.model.verdict import Harm
 from fenceline.scenario.context import ScenarioContext
 from fenceline.scenario.feature_checks import is_fenceline_step, step_definitions
@@ -318,9 +318,9 @@ class Scenario:
     def declare_violation(self, invariant: str, *, required: bool = True) -> None:
         """Make the run pass if `invariant` is violated. If it holds, the run fails, unless `required` is false."""
         check_arguments(self._context, {"invariant": invariant})
-        self._context.run.log.add(Expectation(invariant=invariant, always=required))
+        self._context.run.log.add(Declaration(invariant=invariant, always=required))
 
     @_step("given")
     def declare_outage(self, why: str, *, service: str | None = None) -> None:
         """Exempt all outages of the service from the first fault to the end of the test. The verdict says so."""
-        self._context.run.log.add(Expectation(outage=self._service(service), why=why))
+        self._context.run.log.add(Declaration(outage=self._service(service), why=why))

@@ -5,7 +5,7 @@ why an invariant may not be required. ``verdict`` combines the results. Everythi
 ``load_run`` and ``judge_folder``, which read a run folder.
 """
 
-from fenceline.judge.expectations import check
+from fenceline.judge.declarations import check
 from fenceline.judge.registry import INVARIANTS, all_invariants
 from fenceline.judge.timeline.history import History
 from fenceline.judge.timeline.incidents import all_incidents

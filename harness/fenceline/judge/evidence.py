@@ -24,8 +24,8 @@ from fenceline.judge.timeline.requests import DIRECT, SLOW_NS, client_stalls, re
 from fenceline.judge.timeline.resources import serves_clients, vip_key
 from fenceline.model.event import (
     AWAITED,
+    Declaration,
     EpisodeBegin,
-    Expectation,
     FailedBootCommand,
     FailedFirstStart,
     HarnessFailure,
@@ -80,7 +80,7 @@ def check_evidence(history: History) -> CheckResult:
         return tally.result("")  # all other gaps in the log follow from this
     if not history.is_ready and not is_fencing_loop:
         tally.add(Verdict.INVALID, history.start_ns, "the cluster was never ready")
-    for judge in (_judge_subject, _judge_faults, _judge_chaos, _judge_expectations, _judge_clients, _judge_guests):
+    for judge in (_judge_subject, _judge_faults, _judge_chaos, _judge_declarations, _judge_clients, _judge_guests):
         judge(history, tally)
     replies = len(history.of(Request, kind=DIRECT))
     return tally.result(f"{len(history.events)} events, including {replies} replies to clients")
@@ -149,16 +149,16 @@ def _judge_chaos(history: History, tally: Tally) -> None:
             tally.add(Verdict.INVALID, episode.t_ns, f"{reason} was confirmed to take effect", episode)
 
 
-def _judge_expectations(history: History, tally: Tally) -> None:
-    for expectation in history.of(Expectation):
-        invariant, service, services = expectation.invariant, expectation.outage, history.topology.services
+def _judge_declarations(history: History, tally: Tally) -> None:
+    for declaration in history.of(Declaration):
+        invariant, service, services = declaration.invariant, declaration.outage, history.topology.services
         if invariant is not None and invariant not in INVARIANTS:
             names = ", ".join(known.name for known in all_invariants())
             reason = f"the scenario expects a violation of {invariant!r}; the invariants are {names}"
-            tally.add(Verdict.INVALID, expectation.t_ns, reason, expectation)
+            tally.add(Verdict.INVALID, declaration.t_ns, reason, declaration)
         if service is not None and service not in services:
             reason = f"the scenario expects an outage of {service!r}; the services are {', '.join(services)}"
-            tally.add(Verdict.INVALID, expectation.t_ns, reason, expectation)
+            tally.add(Verdict.INVALID, declaration.t_ns, reason, declaration)
 
 
 def _judge_clients(history: History, tally: Tally) -> None:

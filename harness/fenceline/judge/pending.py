@@ -36,9 +36,9 @@ from fenceline.judge.timeline.resources import serves_clients, vip_key
 from fenceline.model.event import (
     AgentStart,
     Cleanup,
+    Declaration,
     DrbdDisk,
     Event,
-    Expectation,
     HostWait,
     Paused,
     PoweredOff,
@@ -396,7 +396,7 @@ def _is_connected(status: Status, remote: str) -> bool:
 
 
 def _required_services(history: History) -> list[str]:
-    expected = {expectation.outage for expectation in history.of(Expectation)}
+    expected = {declaration.outage for declaration in history.of(Declaration)}
     return [
         name for name, service in history.topology.services.items() if serves_clients(service) and name not in expected
     ]
@@ -501,7 +501,7 @@ def recoveries_in_progress(history: History) -> Iterator[PendingItem]:
 
     No verdict needs this wait. It shows by how much a budget was missed, unless the scenario expects that violation.
     """
-    if any(expectation.invariant == "failover budget" for expectation in history.of(Expectation)):
+    if any(declaration.invariant == "failover budget" for declaration in history.of(Declaration)):
         return
     yield from _relapses(history)
     for name in history.topology.services:

@@ -9,8 +9,8 @@ from dataclasses import asdict
 from pathlib import Path
 
 from fenceline.judge.check_results import Tally
+from fenceline.judge.declarations import apply_declarations
 from fenceline.judge.evidence import check_evidence
-from fenceline.judge.expectations import apply_expectations
 from fenceline.judge.figures import run_figures
 from fenceline.judge.registry import INVARIANTS, Check, all_invariants
 from fenceline.judge.timeline.history import History
@@ -48,7 +48,7 @@ def judge_history(history: History) -> Judgement:
     """Judge ``history``, as ``judge`` describes."""
     checks = {"evidence": check_evidence, **{invariant.name: invariant.check for invariant in all_invariants()}}
     raw_results = [_isolated(name, check, history) for name, check in checks.items()]
-    results = [apply_expectations(result, history) for result in raw_results] + [_check_steps(history)]
+    results = [apply_declarations(result, history) for result in raw_results] + [_check_steps(history)]
     # The result must be FAIL both before and after expectations are applied. An expected violation that did not occur
     # is also FAIL, but it is no safety violation.
     pairs = zip(raw_results, results, strict=False)

@@ -937,7 +937,7 @@ class Cleanup(Event):
 
 
 @event_type("expect", source="scenario")
-class Expectation(Event):
+class Declaration(Event):
     """The scenario expects a violation of ``invariant`` (or allows it, unless ``always``), or an ``outage``."""
 
     invariant: str | None = None

@@ -14,7 +14,7 @@ from typing import Any
 
 from fenceline.judge import judge, load_run
 from fenceline.judge.timeline.history import History
-from fenceline.model.event import Expectation, FaultBegin, InitialState, ManualStep, Ready, events_of
+from fenceline.model.event import Declaration, FaultBegin, InitialState, ManualStep, Ready, events_of
 from fenceline.model.load import TopologyError
 from fenceline.model.run_folder import AlteredRunError, read_run_facts, reporting_bad_events
 from fenceline.model.verdict import Verdict, time_scale_text
@@ -161,7 +161,7 @@ def read_row(folder: Path, diagnostics: dict[str, list[dict[str, Any]]]) -> Row 
         picture=picture,
         causes=tuple(diagnostics.get(name, ())) if judgement.verdict is Verdict.FAIL else (),
         versions=info.get("versions") or {},
-        expected=any(expectation.outage for expectation in events_of(Expectation, events)),
+        expected=any(declaration.outage for declaration in events_of(Declaration, events)),
         unobservable=tuple((result.check, result.reason) for result in judgement.results if result.is_unobservable),
         manual_steps=tuple(note for note in notes if isinstance(note, ManualStep)),
         initial_conditions=tuple(text for note in notes if isinstance(note, InitialState) for text in note.conditions),

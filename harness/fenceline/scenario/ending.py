@@ -32,7 +32,7 @@ from fenceline.judge.timeline.scsi_reservations import locked_out_nodes
 from fenceline.judge.verdict import judge
 from fenceline.machines.protocol import Power
 from fenceline.model.cluster_status import FailedAction
-from fenceline.model.event import Event, Expectation, Healing, PoweredOff, Recovery, Reply, ScenarioEnd, Settled
+from fenceline.model.event import Declaration, Event, Healing, PoweredOff, Recovery, Reply, ScenarioEnd, Settled
 from fenceline.model.fencing import SCSI
 from fenceline.model.storage import storage_kinds_in
 from fenceline.model.topology import Topology
@@ -139,7 +139,7 @@ def wait_while_pending(
     while True:
         scan_start_s = log.clock.now()
         # The cluster fails over whether or not the scenario expects an outage.
-        events = (event for event in log.complete_events() if not isinstance(event, Expectation))
+        events = (event for event in log.complete_events() if not isinstance(event, Declaration))
         pending = find_pending(History(events, topology), log.clock.now_ns())
         if not pending:
             return
@@ -199,7 +199,7 @@ def reason_to_skip_recovery(events: list[Event], topology: Topology) -> str | No
     """
     checked_after_healing = {invariant.name for invariant in all_invariants() if invariant.needs_healing}
     so_far = [
-        event for event in events if not isinstance(event, Expectation) or event.invariant not in checked_after_healing
+        event for event in events if not isinstance(event, Declaration) or event.invariant not in checked_after_healing
     ]
     end_ns = max((event.t_ns for event in so_far), default=0)
     judgement = judge([*so_far, ScenarioEnd(t_ns=end_ns)], topology)

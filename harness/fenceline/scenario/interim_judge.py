@@ -7,8 +7,8 @@ from typing import Any
 
 from fenceline.core.errors import FencelineError, Timeout, Undecided
 from fenceline.core.wait import Deadline
+from fenceline.judge.declarations import check
 from fenceline.judge.exemptions.slowdowns import may_be_degraded_by_fault
-from fenceline.judge.expectations import check
 from fenceline.judge.registry import INVARIANTS
 from fenceline.judge.timeline.downtime import RECOVERED_AFTER_NS, STEADY_NS, UNSTEADY_SHARE, steady_ns
 from fenceline.judge.timeline.history import History
@@ -16,7 +16,7 @@ from fenceline.judge.timeline.incidents import incidents
 from fenceline.judge.timeline.outages import service_outages
 from fenceline.judge.timeline.requests import DIRECT, SLOW_NS, WRITES
 from fenceline.judge.timeline.resources import serves_clients
-from fenceline.model.event import Event, Expectation, Request, is_event
+from fenceline.model.event import Declaration, Event, Request, is_event
 from fenceline.model.verdict import CheckResult, Incident, Outage, Verdict
 from fenceline.observe.appends import APPEND_TIMEOUT_S
 from fenceline.scenario.timed_assertions import DeadlineMissed
@@ -33,7 +33,7 @@ class InterimJudge:
 
     def check(self, invariant: str) -> CheckResult:
         """Return the check result for ``invariant``, ignoring whether the scenario expects a violation."""
-        events = [event for event in self._context.run.log.complete_events() if not isinstance(event, Expectation)]
+        events = [event for event in self._context.run.log.complete_events() if not isinstance(event, Declaration)]
         # run only this check: it may be called ten times per second, and the observers share the interpreter
         return check(invariant, History(events, self._context.cluster.topology))
 

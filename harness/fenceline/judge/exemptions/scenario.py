@@ -10,7 +10,7 @@ from fenceline.judge.timeline.causes import causes_of
 from fenceline.judge.timeline.history import History, first_ns
 from fenceline.judge.timeline.intervals import FOREVER, Span, to_ns
 from fenceline.judge.timeline.requests import LONG_GAP_NS
-from fenceline.model.event import Expectation, Recovery
+from fenceline.model.event import Declaration, Recovery
 from fenceline.model.verdict import ExemptionUse, Outage
 
 EXPECTED_OUTAGE = Exemption(
@@ -39,7 +39,7 @@ def recovered_ns(history: History) -> int:
 
 def expected_outage(history: History, service: str, span: Span, slack_ns: int = 0) -> list[ExemptionUse]:
     """Return the expected part of an outage or interruption, which may have begun ``slack_ns`` after ``span`` does."""
-    reasons = [expectation.why for expectation in history.of(Expectation) if expectation.outage == service]
+    reasons = [declaration.why for declaration in history.of(Declaration) if declaration.outage == service]
     has_faults = history.first_fault_ns < FOREVER
     expected = Span(history.first_fault_ns if has_faults else history.start_ns, recovered_ns(history))
     if not reasons or min(span.start_ns + slack_ns, span.end_ns) not in expected:

@@ -18,7 +18,7 @@ from fenceline.model.cluster_status import classified_problems
 from fenceline.model.event import (
     CommandRun,
     ConsideredFenced,
-    Expectation,
+    Declaration,
     FaultBegin,
     HealthCheck,
     InitialState,
@@ -94,7 +94,7 @@ def cluster_recovers(history: History) -> CheckResult:
 
 def _judge_manual_steps(history: History, tally: Tally, healing_ns: int) -> None:
     """Keep an outage that a manual step may have ended from passing: an administrator would have come later."""
-    expected = {expectation.outage for expectation in history.of(Expectation)}
+    expected = {declaration.outage for declaration in history.of(Declaration)}
     for step in history.of(ManualStep, during=Span(end_ns=healing_ns)):
         for outage in (outage for incident in all_incidents(history) for outage in incident.outages):
             if outage.service not in expected and step.t_ns in history.span_of(outage):

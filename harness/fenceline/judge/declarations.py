@@ -11,35 +11,35 @@ from fenceline.judge.check_results import Tally
 from fenceline.judge.evidence import check_evidence
 from fenceline.judge.registry import INVARIANTS
 from fenceline.judge.timeline.history import History, first
-from fenceline.model.event import Expectation, Step
+from fenceline.model.event import Declaration, Step
 from fenceline.model.evidence import available_evidence
 from fenceline.model.verdict import CheckResult, Verdict
 
 
 def check(name: str, history: History) -> CheckResult:
-    """Check the invariant ``name`` (or "evidence"), and apply the scenario's expectations to the result.
+    """Check the invariant ``name`` (or "evidence"), and apply the scenario's declarations to the result.
 
     Raises:
         KeyError: If there is no such invariant.
     """
     run_check = check_evidence if name == "evidence" else INVARIANTS[name].check
-    return apply_expectations(run_check(history), history)
+    return apply_declarations(run_check(history), history)
 
 
-def apply_expectations(result: CheckResult, history: History) -> CheckResult:
-    """Return ``result`` adjusted by the scenario's expectations.
+def apply_declarations(result: CheckResult, history: History) -> CheckResult:
+    """Return ``result`` adjusted by the scenario's declarations.
 
     An expected violation that occurred gives PASS. If a required violation did not occur, the result is FAIL, or
     UNKNOWN if a step that could neither pass nor fail ended the scenario early. A violation that was merely allowed
     need not occur. An UNKNOWN result stays UNKNOWN. The result of a check that cannot be observed is N/A.
     """
     result = _with_observability(result, history)
-    named = (expectation for expectation in history.of(Expectation) if expectation.invariant)
-    expectations = [expectation for expectation in named if expectation.invariant == result.check]
-    if expectations and result.verdict is Verdict.FAIL:
+    named = (declaration for declaration in history.of(Declaration) if declaration.invariant)
+    declarations = [declaration for declaration in named if declaration.invariant == result.check]
+    if declarations and result.verdict is Verdict.FAIL:
         reason = f"violated as expected: {result.reason}"
         return replace(result, verdict=Verdict.PASS, reason=reason, is_expected_violation=True)
-    if not result.found_nothing or not any(expectation.always for expectation in expectations):
+    if not result.found_nothing or not any(declaration.always for declaration in declarations):
         return result
     tally = Tally(result.check)
     tally.use(result.exemptions)
@@ -47,12 +47,12 @@ def apply_expectations(result: CheckResult, history: History) -> CheckResult:
         reason = f"a violation was expected, and had not occurred when a step was left undecided: {result.reason}"
         tally.add(Verdict.UNKNOWN, step.t_ns, reason, step)
     elif result.is_unobservable:
-        tally.add(Verdict.UNKNOWN, expectations[0].t_ns, f"a violation was expected, but it is {result.reason}")
+        tally.add(Verdict.UNKNOWN, declarations[0].t_ns, f"a violation was expected, but it is {result.reason}")
     else:
         tally.fail(
-            expectations[0].t_ns,
+            declarations[0].t_ns,
             f"a violation was expected and did not occur: {result.reason}",
-            expectations[0],
+            declarations[0],
             kind="not-violated",
         )
     return tally.result("")
