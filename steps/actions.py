@@ -18,6 +18,7 @@ from fenceline.faults.network import shapes
 from fenceline.model.event import Cleanup, View, is_fencing
 from fenceline.model.totem import Totem
 from fenceline.scenario.context import ScenarioContext
+from fenceline.scenario.expecting import await_recovery
 from fenceline.scenario.step_requirements import injects, needs, plans
 
 
@@ -95,7 +96,6 @@ def lost_sight(context: ScenarioContext, other: str, node: str, seconds: str) ->
 @when(phrase(r"somebody is fenced within <seconds>"))
 def somebody_is_fenced(context: ScenarioContext, seconds: str) -> None:
     context.await_event(is_fencing, float(seconds), "somebody to be fenced")
-    context.moments.mark_awaited_fencing()  # so that "nobody is fenced" after the next fault ignores this fencing
 
 
 @when(phrase(r'chaos of the profile "(?P<profile>[^"]+)" runs for <seconds>, seed (?P<seed>\d+)'))
@@ -145,4 +145,4 @@ def software_restarted_in_batches(context: ScenarioContext, count: str, seconds:
     for first in range(0, len(members), size):
         context.faults.inject("software-stop", nodes=members[first : first + size])
         context.faults.heal("software-stop", nodes=members[first : first + size])
-        context.since_fault.expect_healthy(float(seconds))
+        await_recovery(context, float(seconds))

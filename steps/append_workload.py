@@ -2,18 +2,12 @@
 
 from __future__ import annotations
 
-from fenceline.api.invariants import assert_invariant
+from fenceline.api.scenario import Scenario
 from fenceline.api.step_patterns import phrase, then, when
 from fenceline.core.clock import paced
-from fenceline.core.errors import CheckFailed
-from fenceline.judge.timeline.history import History
-from fenceline.judge.timeline.records import lost_records
-from fenceline.model.event import Append, Event, Request
-from fenceline.model.verdict import Harm
+from fenceline.model.event import Append, Event
 from fenceline.scenario.context import ScenarioContext
-from fenceline.scenario.step_requirements import detects, needs
-
-_INVARIANT = "durability"
+from fenceline.scenario.step_requirements import needs
 
 
 def _acknowledged(service: str, count: int):
@@ -28,10 +22,6 @@ def _acknowledged(service: str, count: int):
     return has_enough
 
 
-def _lost(context: ScenarioContext, service: str) -> list[Request]:
-    return lost_records(History(context.run.log.events(), context.cluster.topology), service)
-
-
 @when(phrase(r"(?P<count>\d+) records have been acknowledged by <service> within <seconds>"))
 @needs("records {service}")
 def records_acknowledged(context: ScenarioContext, count: str, service: str, seconds: str) -> None:
@@ -41,34 +31,18 @@ def records_acknowledged(context: ScenarioContext, count: str, service: str, sec
 
 @then(phrase(r"(?P<count>\d+) more records are acknowledged by <service> within <seconds>"))
 @needs("records {service}")
-@detects(Harm.DOWNTIME)
 def more_records_acknowledged(context: ScenarioContext, count: str, service: str, seconds: str) -> None:
-    since_ns, has_enough = context.clock.now_ns(), _acknowledged(service, int(count))
-    # Records that were sent before this step prove nothing about the time after the fault.
-    context.from_now.expect_next_event(
-        lambda event: isinstance(event, Append) and event.sent_ns > since_ns and has_enough(event),
-        float(seconds),
-        f"{count} more acknowledged records of {service}",
-    )
+    Scenario(context).expect("acknowledges", service=service, count=int(count), within_s=float(seconds))
 
 
 @then(phrase(r"no acknowledged record of <service> is lost"))
 @needs("records {service}")
-@detects(Harm.DATA_LOSS)
 def nothing_lost(context: ScenarioContext, service: str) -> None:
     """Assert that every acknowledged record is read back, even if an RPO or DRBD's protocol allows a loss."""
-    context.settle()
-    # The invariant covers the records of all services.
-    for name in dict.fromkeys([service, *context.cluster.append_client.services]):
-        context.cluster.append_client.read_back(name)
-    assert_invariant(context, _INVARIANT)
-    if lost := _lost(context, service):
-        raise CheckFailed(f"{len(lost)} acknowledged records of {service} are lost, which its replication allows")
+    Scenario(context).expect("loses at most", service=service, count=0)
 
 
 @then(phrase(r"acknowledged records of <service> are lost"))
 @needs("records {service}")
 def something_lost(context: ScenarioContext, service: str) -> None:
-    context.cluster.append_client.read_back(service)
-    if not _lost(context, service):
-        raise CheckFailed(f"{_INVARIANT}: {context.judge.check(_INVARIANT).reason}")
+    Scenario(context).expect("loses records", service=service)

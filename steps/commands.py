@@ -9,14 +9,12 @@ from __future__ import annotations
 import re
 from collections.abc import Callable
 
-from fenceline.api.commands import expect_no_problem, outcome_text, query, run_as_administrator
-from fenceline.api.logs import matching_line, require_all_lines, wait_for_lines
-from fenceline.api.ownership import expect_state
+from fenceline.api.commands import outcome_text, query, run_as_administrator
+from fenceline.api.scenario import Scenario
 from fenceline.api.step_patterns import given, optional_seconds, phrase, then, then_now_or_within, when
-from fenceline.core.errors import CheckFailed, ClusterError
+from fenceline.core.errors import ClusterError
 from fenceline.scenario.context import ScenarioContext
 from fenceline.scenario.step_requirements import needs
-from fenceline.scenario.timed_assertions import DeadlineMissed
 from fenceline.stacks.base import require_ability
 
 COMMAND, PATTERN = r'"(?P<command>.+)"', r'"(?P<pattern>.+)"'
@@ -39,7 +37,7 @@ def exits_with(
         result = query(context, name, command)
         return "" if result.status == int(status) else outcome_text(result)
 
-    _expect_of_command(context, seconds, f"`{command}` to exit with status {status} on {name}", problem)
+    _expect_of_command(context, seconds, f"`{command}` exiting with status {status} on {name}", problem)
 
 
 @then_now_or_within(f"the output of {COMMAND} on <node> (?P<verb>contains|does not contain) {PATTERN}")
@@ -54,48 +52,25 @@ def output_contains(
         is_there = re.search(pattern, result.out + result.err, re.MULTILINE) is not None
         return "" if result.status == 0 and is_there == is_wanted else outcome_text(result)
 
-    what = f'`{command}` to succeed on {name} {"with" if is_wanted else "without"} "{pattern}" in its output'
+    what = f'`{command}` succeeding on {name} {"with" if is_wanted else "without"} "{pattern}" in its output'
     _expect_of_command(context, seconds, what, problem)
 
 
 def _expect_of_command(context: ScenarioContext, seconds: str | None, what: str, problem: Callable[[], str]) -> None:
-    """Unlike ``expect_state``, accept a passing state before a deadline: a command may wait for "UNCLEAN", say."""
-    if seconds is None:
-        context.settle()
-    expect_no_problem(context.since_fault, optional_seconds(seconds), what, problem)
+    """Accept a passing state before a deadline: a command may wait for "UNCLEAN", say."""
+    Scenario(context).expect_state(problem, what, within_s=optional_seconds(seconds), lasting=False)
 
 
 @then_now_or_within(f"the log of <node> contains {PATTERN}")
 @then_now_or_within(f"a log contains {PATTERN}")
 def log_contains(context: ScenarioContext, pattern: str, node: str | None = None, seconds: str | None = None) -> None:
-    name = context.node(node) if node else None
-    what = f'a line with "{pattern}" in the log of {name or "any node"}'
-    line = matching_line(context, name, pattern)
-    if line is not None and line.t_ns <= context.moments.last_fault_ns + float(seconds or "inf") * 1e9:
-        return  # it came in time, even if this step comes later
-    if seconds is None:
-        wait_for_lines(context, name)
-    try:
-        expect_no_problem(
-            context.since_fault,
-            optional_seconds(seconds),
-            what,
-            lambda: "" if matching_line(context, name, pattern) else "there is none",
-        )
-    except DeadlineMissed:
-        require_all_lines(context, name)
-        raise
+    Scenario(context).expect_log_line(pattern, node, within_s=optional_seconds(seconds))
 
 
 @then(phrase(f"the log of <node> does not contain {PATTERN}"))
 @then(phrase(f"no log contains {PATTERN}"))
 def log_does_not_contain(context: ScenarioContext, pattern: str, node: str | None = None) -> None:
-    name = context.node(node) if node else None
-    context.settle()
-    silent = wait_for_lines(context, name)
-    if line := matching_line(context, name, pattern):
-        raise CheckFailed(f"{line.node} logged: {line.source}: {line.line}")
-    require_all_lines(context, name, silent)
+    Scenario(context).expect_log_line(pattern, node, present=False)
 
 
 @then_now_or_within(
@@ -118,6 +93,5 @@ def fail_count(
         is_met = {"exactly": actual == int(count), "at least": actual >= int(count), "at most": actual <= int(count)}
         return "" if is_met[relation] else f"it is {actual}"
 
-    expect_state(
-        context, optional_seconds(seconds), f"the fail count of {primitive} on {name} to be {relation} {count}", problem
-    )
+    what = f"a fail count of {relation} {count} for {primitive} on {name}"
+    Scenario(context).expect_state(problem, what, within_s=optional_seconds(seconds))

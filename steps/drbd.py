@@ -7,18 +7,13 @@ from __future__ import annotations
 
 from typing import cast
 
-from fenceline.api.invariants import assert_invariant
-from fenceline.api.ownership import expect_state
+from fenceline.api.scenario import Scenario
 from fenceline.api.step_patterns import phrase, then, when
-from fenceline.core.errors import CheckFailed
-from fenceline.faults.storage.drbd import DrbdSplitBrain, is_in_sync, repair_split_brain, reports_split_brain
-from fenceline.judge import History
-from fenceline.judge.timeline.records import lost_records
-from fenceline.model.event import DrbdDisk, DrbdHandler, DrbdRole, Request, is_event
-from fenceline.model.verdict import Harm
+from fenceline.faults.storage.drbd import DrbdSplitBrain, repair_split_brain
+from fenceline.model.event import DrbdHandler
 from fenceline.scenario.anchors import replica_behind
 from fenceline.scenario.context import ScenarioContext
-from fenceline.scenario.step_requirements import detects, needs
+from fenceline.scenario.step_requirements import needs
 
 _DRBD = r'"(?P<drbd>[^"]+)"'
 
@@ -78,76 +73,41 @@ def is_secondary(context: ScenarioContext, node: str, drbd: str, seconds: str) -
 
 @then(phrase(rf"both replicas of {_DRBD} are up to date within <seconds>"))
 @needs("DRBD resource {drbd}")
-@detects(Harm.NO_RECOVERY)
 def in_sync(context: ScenarioContext, drbd: str, seconds: str) -> None:
     """Assert that DRBD reports both replicas as connected and up to date. Their blocks are not compared."""
-    what = f"both replicas of {drbd} to be up to date"
-    expect_state(context, float(seconds), what, lambda: "" if is_in_sync(context.cluster, drbd) else "they are not")
+    Scenario(context).expect("replicas in sync", drbd=drbd, within_s=float(seconds))
 
 
 @then(phrase(rf"DRBD reports a split brain of {_DRBD} within <seconds>"))
 @needs("DRBD resource {drbd}")
 def split_brain_reported(context: ScenarioContext, drbd: str, seconds: str) -> None:
-    # The replicas may have reconnected while the preceding heal was still being confirmed.
-    what, since_ns = f"DRBD reporting a split brain of {drbd}", context.moments.round_start_ns
-    context.since_fault.expect_event(reports_split_brain(drbd), float(seconds), what, since_ns)
+    Scenario(context).expect("split brain reported", drbd=drbd, within_s=float(seconds))
 
 
 @then(phrase(rf"<node> becomes primary of {_DRBD} within <seconds>"))
 @needs("DRBD resource {drbd}")
-@detects(Harm.DOWNTIME)
 def becomes_primary(context: ScenarioContext, node: str, drbd: str, seconds: str) -> None:
-    name = context.node(node)
-    context.since_fault.expect_event(
-        is_event(DrbdRole, name, resource=drbd, role="Primary"), float(seconds), f"{name} primary of {drbd}"
-    )
+    Scenario(context).expect("becomes primary", node=node, drbd=drbd, within_s=float(seconds))
 
 
 @then(phrase(rf"<node> does not become primary of {_DRBD} for <seconds>"))
 @needs("DRBD resource {drbd}")
-@detects(Harm.DATA_LOSS)
 def not_primary(context: ScenarioContext, node: str, drbd: str, seconds: str) -> None:
-    name = context.node(node)
-    context.since_when_steps.expect_no_event(
-        is_event(DrbdRole, name, resource=drbd, role="Primary"), float(seconds), f"{name} became primary of {drbd}"
-    )
+    Scenario(context).expect("does not become primary", node=node, drbd=drbd, for_s=float(seconds))
 
 
 @then(phrase(rf"the replica of {_DRBD} on <node> is outdated within <seconds>"))
 @needs("DRBD resource {drbd}")
 def is_outdated(context: ScenarioContext, drbd: str, node: str, seconds: str) -> None:
-    name = context.node(node)
-    context.since_fault.expect_event(
-        is_event(DrbdDisk, name, resource=drbd, disk="Outdated"),
-        float(seconds),
-        f"{name}'s replica of {drbd} outdated",
-    )
-
-
-def _read_lost_records(context: ScenarioContext, service: str) -> list[Request]:
-    context.settle()
-    if not context.cluster.append_client.read_back(service):
-        raise CheckFailed(f"the records of {service} could not be read")
-    lost = lost_records(History(context.run.log.events(), context.cluster.topology), service)
-    context.progress(f"{len(lost)} acknowledged records of {service} are lost")
-    return lost
+    Scenario(context).expect("outdated", node=node, drbd=drbd, within_s=float(seconds))
 
 
 @then(phrase(r"at most (?P<count>\d+) acknowledged records of <service> are lost, as its protocol allows"))
 @needs("DRBD")
-@detects(Harm.DATA_LOSS)
 def lost_at_most(context: ScenarioContext, count: str, service: str) -> None:
-    lost = _read_lost_records(context, service)
-    if len(lost) > int(count):
-        raise CheckFailed(f"{len(lost)} acknowledged records of {service} are lost, at most {count} may be")
-    assert_invariant(context, "durability")
+    Scenario(context).expect("loses at most", service=service, count=int(count))
 
 
 @then(phrase(r"every acknowledged record of <service> that is lost was written by <node>"))
 def lost_by(context: ScenarioContext, service: str, node: str) -> None:
-    name, lost = context.node(node), _read_lost_records(context, service)
-    others = sorted({str(event.sender) for event in lost} - {name})
-    if not lost:
-        raise CheckFailed(f"no acknowledged record of {service} is lost")
-    if others:
-        raise CheckFailed(f"of {len(lost)} lost records of {service} some were acknowledged by {', '.join(others)}")
+    Scenario(context).expect("loses records", service=service, node=node)

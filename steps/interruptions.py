@@ -4,12 +4,9 @@ from __future__ import annotations
 
 from fenceline.api.scenario import Scenario
 from fenceline.api.step_patterns import phrase, then
-from fenceline.model.verdict import Harm
 from fenceline.scenario.context import ScenarioContext
-from fenceline.scenario.step_requirements import detects
 
 
 @then(phrase(r"<service> was not interrupted"))
-@detects(Harm.INTERRUPTION)
 def not_interrupted(context: ScenarioContext, service: str) -> None:
     Scenario(context).expect_uninterrupted(service=service)

@@ -49,7 +49,6 @@ def runs_on(context: ScenarioContext, service: str, node: str, seconds: str | No
 
 @then_now_or_within("the cluster has quorum")
 @needs("quorum")
-@detects(Harm.DOWNTIME)
 def cluster_has_quorum(context: ScenarioContext, seconds: str | None = None) -> None:
     Scenario(context).expect_quorum(within_s=optional_seconds(seconds))
 

@@ -2,9 +2,11 @@
 
 from __future__ import annotations
 
-from fenceline.api.ownership import expect_state
+from fenceline.api.scenario import Scenario
 from fenceline.api.step_patterns import phrase, then, when
 from fenceline.core.errors import Undecided
+from fenceline.judge.timeline.history import History
+from fenceline.judge.timeline.impairment import impact_at
 from fenceline.model.event import Status, events_of
 from fenceline.scenario.context import ScenarioContext
 from fenceline.scenario.step_requirements import injects
@@ -22,18 +24,19 @@ def held_by_another(context: ScenarioContext, node: str, seconds: str) -> None:
     name = context.node(node)
     before = _holder_before_fault(context, name)
     in_standby = {node for active in context.cluster.faults.active_by_name("standby") for node in active.fault.targets}
+    lost = impact_at(History(context.run.log.events(), context.cluster.topology), context.clock.now_ns()).lost
 
     def problem() -> str:
         holder = context.state().holder(name)
-        has_moved = holder not in (None, before, *in_standby) and not context.faults.is_lost(holder)
-        return "" if has_moved else f"{holder or 'no member'} holds it"
+        return "" if holder not in (None, before, *in_standby, *lost) else f"{holder or 'no member'} holds it"
 
-    expect_state(context, float(seconds), f"a member other than {before} to hold the connection to {name}", problem)
+    what = f"the connection to {name} held by another member than {before}"
+    Scenario(context).expect_state(problem, what, within_s=float(seconds))
 
 
 def _holder_before_fault(context: ScenarioContext, remote: str) -> str:
     for status in reversed(events_of(Status, context.run.log.events())):
-        for resource in status.resources if status.t_ns <= context.moments.last_fault_ns else ():
+        for resource in status.resources if status.t_ns <= context.windows.current().earliest_ns else ():
             if resource["name"] == remote and resource["nodes"]:
                 return resource["nodes"][0]
     raise Undecided(f"no member was seen to hold a connection to {remote} before the fault")

@@ -431,7 +431,7 @@ def make_cluster(topology: Topology, folder: Path, log: EventLog | None = None) 
 
 
 def make_context(cluster: FakeCluster, folder: Path, service: str) -> ScenarioContext:
-    """Return a scenario context in which ``cluster`` has just come up. The time of the last fault is now."""
+    """Return a scenario context in which ``cluster`` has just come up. Windows start now."""
     pool = ClusterPool(None, cluster.progress)
     pool.log = cluster.log
     pool._cluster = cluster
@@ -440,5 +440,5 @@ def make_context(cluster: FakeCluster, folder: Path, service: str) -> ScenarioCo
     context = ScenarioContext(run, pool)
     context._cluster = cluster
     context._assign_roles(cluster.topology, service)
-    context.moments.mark_fault()
+    context.windows.restart()
     return context

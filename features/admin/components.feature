@@ -63,5 +63,5 @@ Feature: Single cluster components and node maintenance
     When the cluster is put into maintenance mode
     And the cluster software of the standby is stopped
     And the cluster is taken out of maintenance mode
-    Then the standby is fenced within 20 seconds
+    Then the standby is fenced within 20 seconds, counted from "taken out of maintenance mode"
     And "web" was not interrupted

@@ -28,5 +28,5 @@ Feature: Changes to corosync.conf
     When the second standby is shut down
     And "totem.max_messages" is set to "15" in corosync.conf, which is reloaded
     And the second standby is switched on
-    Then the second standby rejoins within 30 seconds
+    Then the second standby rejoins within 30 seconds, counted from "is switched on"
     And "webservice" stays on the active node for 5 seconds

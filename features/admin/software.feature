@@ -19,7 +19,7 @@ Feature: Stopping and starting the cluster software
     And an outage of "web" is expected: nobody is left who could run it
     When the cluster software is stopped on all nodes at once
     And the cluster software is started on all nodes at once
-    Then the cluster has recovered within 90 seconds
+    Then the cluster has recovered within 90 seconds, counted from "is started on all nodes"
     And nobody is fenced
     And the file system was never mounted on two nodes
     And the VIP never had two owners
@@ -29,7 +29,7 @@ Feature: Stopping and starting the cluster software
     And an outage of "web" is expected: nobody is left who could run it
     When the cluster software is stopped on one node after the other
     And the cluster software is started on one node after the other
-    Then the cluster has recovered within 90 seconds
+    Then the cluster has recovered within 90 seconds, counted from "is started on one node"
     And nobody is fenced
     And the file system was never mounted on two nodes
     And the VIP never had two owners
@@ -76,7 +76,7 @@ Feature: Stopping and starting the cluster software
     # Without a configuration, dc-deadtime has its default of 20 s.
     And 30 seconds pass
     And all faults are healed
-    Then "web" answers within 60 seconds
+    Then "web" answers within 60 seconds, counted from "all faults are healed"
     And all nodes have the same configuration
 
   @quorum
@@ -88,7 +88,7 @@ Feature: Stopping and starting the cluster software
     And an outage of "webservice" is expected: below the majority nobody may serve
     When the cluster software is stopped and started at random near the quorum point, 5 times, seed 7
     And all faults are healed
-    Then the cluster has recovered within 90 seconds
+    Then the cluster has recovered within 90 seconds, counted from "all faults are healed"
     And all nodes have the same configuration
     And no node has core files, crashes, full disks or empty logs
     And no service ran without quorum
@@ -101,11 +101,11 @@ Feature: Stopping and starting the cluster software
     And the cluster software of the standby is started again
     And the cluster has recovered within 60 seconds
     And "web" is moved to the standby
-    Then "web" relocates to the standby within 30 seconds
+    Then "web" relocates to the standby within 30 seconds, counted from "is moved"
     When the cluster software of the active node is stopped
     And the cluster software of the active node is started again
     And all faults are healed
-    Then the cluster has recovered within 60 seconds
+    Then the cluster has recovered within 60 seconds, counted from "all faults are healed"
     And "web" stays on the standby for 2 seconds
     And nobody is fenced
     And the outage of "web" was at most 20 seconds

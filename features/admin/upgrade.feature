@@ -7,12 +7,12 @@ Feature: Rolling upgrades
     Given the topology "web-upgrade" is up and "web" is answering
     When the standby is upgraded
     And all faults are healed
-    Then the cluster has recovered within 90 seconds
+    Then the cluster has recovered within 90 seconds, counted from "all faults are healed"
     When "web" is moved to the standby
     Then "web" relocates to the standby within 40 seconds
     When the active node is upgraded
     And all faults are healed
-    Then the cluster has recovered within 90 seconds
+    Then the cluster has recovered within 90 seconds, counted from "all faults are healed"
     And all nodes have the same configuration
     And "web" stays on the standby for 2 seconds
     And nobody is fenced
@@ -25,7 +25,7 @@ Feature: Rolling upgrades
     Given the topology "web-upgrade" is up and "web" is answering
     When the standby is upgraded
     And all faults are healed
-    Then the cluster has recovered within 90 seconds
+    Then the cluster has recovered within 90 seconds, counted from "all faults are healed"
     When the heartbeat network of the active node is cut
     Then the active node is fenced within 20 seconds
     And "web" relocates to the standby within 40 seconds
@@ -35,13 +35,13 @@ Feature: Rolling upgrades
     When all faults are healed
     And the active node is upgraded
     And all faults are healed
-    Then the cluster has recovered within 90 seconds
+    Then the cluster has recovered within 90 seconds, counted from "all faults are healed"
 
   Scenario: An unattended upgrade of Corosync on the active node causes no fencing
     Given the topology "web-iscsi" is up and "web" is answering
     When the package "corosync" is upgraded on the active node, which goes on meanwhile
     And all faults are healed
-    Then the cluster has recovered within 60 seconds
+    Then the cluster has recovered within 60 seconds, counted from "all faults are healed"
     And nobody is fenced
     And the outage of "web" was at most 30 seconds
     And the file system was never mounted on two nodes

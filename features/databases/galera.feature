@@ -22,7 +22,7 @@ Feature: MariaDB Galera under Pacemaker
     When the power of the node "db-02" is cut
     And the power of the node "db-01" is cut
     And all faults are healed
-    Then "mysql" answers within 60 seconds
+    Then "mysql" answers within 60 seconds, counted from "all faults are healed"
     And no acknowledged record of "mysql" is lost
 
   # Many guides recommend this edit of grastate.dat to bring a cluster back. The agent then compares no other node.
@@ -45,5 +45,5 @@ Feature: MariaDB Galera under Pacemaker
     When the power of the node "db-02" is cut
     And the power of the node "db-01" is cut
     And all faults are healed
-    Then "mysql" answers within 60 seconds
+    Then "mysql" answers within 60 seconds, counted from "all faults are healed"
     And acknowledged records of "mysql" are lost

@@ -104,7 +104,7 @@ Feature: PostgreSQL streaming replication under Pacemaker
     Then the replica is promoted within 60 seconds
     And acknowledged records of "pgsql" are lost
     # Until then, the reboot would leave the new primary without quorum.
-    And the primary rejoins within 60 seconds
+    And the primary rejoins within 60 seconds, counted from "is switched on"
     When the second replica is rebooted
 
   # This stands for a postgresql.service that was left enabled.
@@ -141,7 +141,7 @@ Feature: PostgreSQL streaming replication under Pacemaker
       """
     When the primary is shut down
     Then a replica is promoted within 60 seconds
-    And 50 more records are acknowledged by "pgsql" within 20 seconds
+    And 50 more records are acknowledged by "pgsql" within 80 seconds
     When the power of the node that serves now is cut
     And the primary is switched on
     Then "pgsql" answers within 120 seconds

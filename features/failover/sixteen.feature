@@ -24,13 +24,13 @@ Feature: Sixteen members
   Scenario: A rolling restart of one node at a time causes no fencing
     Given the topology "web-16" is up and "web" is answering
     When the cluster software is restarted on one node after the other, recovering within 120 seconds each time
-    Then "web" answers within 75 seconds
+    Then "web" answers within 75 seconds, counted from "is restarted"
     And nobody is fenced
 
   @slow @virtual
   Scenario: A rolling restart of four nodes at a time causes no fencing
     Given the topology "web-16" is up and "web" is answering
     When the cluster software is restarted on 4 nodes at a time, recovering within 120 seconds each time
-    Then "web" answers within 75 seconds
+    Then "web" answers within 75 seconds, counted from "is restarted"
     And nobody is fenced
     And no service ran without quorum

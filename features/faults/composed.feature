@@ -23,6 +23,6 @@ Feature: Overlapping faults
     When the power of the active node is cut
     And all scheduled steps have run within 60 seconds
     And all faults are healed
-    Then "web" answers within 90 seconds
+    Then "web" answers within 90 seconds, counted from "all faults are healed"
     And the file system was never mounted on two nodes
     And nothing was taken over before the fencing

@@ -18,7 +18,7 @@ Feature: Exemptions
     When 10 % of the packets on the service network are dropped
     And 60 seconds pass
     And all faults are healed
-    Then every client of "web" is answered again within 10 seconds
+    Then every client of "web" is answered again within 10 seconds, counted from "all faults are healed"
 
   # no backend
   Scenario: A load balancer is down while all its real servers are
@@ -83,8 +83,8 @@ Feature: Exemptions
     When all faults are healed
     And 20 seconds pass
     And the second standby is put into standby
-    Then "web" relocates to the active node within 30 seconds
-    And "app" answers within 30 seconds
+    Then "web" relocates to the active node within 30 seconds, counted from "the second standby is put"
+    And "app" answers within 30 seconds, counted from "the second standby is put"
 
   # made room
   Scenario: A service leaves the node to which a service is moved that it must be apart from
@@ -116,7 +116,7 @@ Feature: Exemptions
     When 25 % of the packets on the heartbeat network are dropped
     And 40 seconds pass
     And all faults are healed
-    Then "web" answers within 30 seconds
+    Then "web" answers within 30 seconds, counted from "all faults are healed"
 
   # fencing given up
   @fencing

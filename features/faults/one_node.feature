@@ -68,7 +68,7 @@ Feature: Faults of one resource on one node
     When the cluster software of the standby is stopped
     And the probe of "web" begins to fail on the standby
     And the cluster software of the standby is started again
-    Then the invariant "moved only for cause" is violated within 30 seconds
+    Then the invariant "moved only for cause" is violated within 30 seconds, counted from "is started again"
 
   @control
   Scenario: With stop_unexpected, a probe that fails on a joining node leaves the service alone

@@ -41,6 +41,6 @@ Feature: Paused machines
     And "web" relocates to the standby within 30 seconds
     And nothing was taken over before the fencing
     When the fault is over
-    Then the cluster has recovered within 90 seconds
-    And "web" stays on the node that serves now for 3 seconds
+    Then the cluster has recovered within 90 seconds, counted from "the fault is over"
+    And "web" stays on the node that serves now for 3 seconds, counted from "the fault is over"
     And the file system was never mounted on two nodes

@@ -32,7 +32,7 @@ Feature: Failing and slow resource operations
     When "web" is moved to the standby
     And 20 seconds pass
     And the resource agent of "web" works again on the standby
-    Then "web" answers within 90 seconds
+    Then "web" answers within 90 seconds, counted from "works again"
     And nobody is fenced
 
   @control

@@ -186,7 +186,7 @@ Feature: Failures that the failover budget does not reveal
     Then "web" relocates to the standby within 30 seconds
     When all faults are healed
     And the power of the standby is cut
-    Then "web" relocates to the active node within 45 seconds
+    Then "web" relocates to the active node within 45 seconds, counted from "the power of the standby"
     When the standby is switched on
     Then the standby rejoins within 90 seconds
     And "web" stays on the active node for 10 seconds

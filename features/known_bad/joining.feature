@@ -24,7 +24,7 @@ Feature: Partition while a node joins
     And 10 seconds pass
     And the heartbeat network of the standby is cut
     And pacemaker is started again on the standby
-    Then the invariant "single VIP owner" is violated within 60 seconds
+    Then the invariant "single VIP owner" is violated within 60 seconds, counted from "pacemaker is started"
 
   @control @fencing
   Scenario: Pacemaker fences the unseen peer when it starts after the token timeout
@@ -32,6 +32,6 @@ Feature: Partition while a node joins
     And the heartbeat network of the standby is cut
     And 15 seconds pass
     And pacemaker is started again on the standby
-    Then the active node is fenced within 60 seconds
-    And "web" relocates to the standby within 60 seconds
+    Then the active node is fenced within 60 seconds, counted from "pacemaker is started"
+    And "web" relocates to the standby within 60 seconds, counted from "pacemaker is started"
     And nothing was taken over before the fencing

@@ -36,7 +36,7 @@ Feature: Forgotten changes and values that are too small
     When the iscsi packets on the storage network are dropped
     And 8 seconds pass
     And all faults are healed
-    Then the invariant "failover budget" is violated within 120 seconds
+    Then the invariant "failover budget" is violated within 120 seconds, counted from "all faults are healed"
 
   # If the start fails on both nodes, the service is down for the failure-timeout. So that must be below the budget.
   @control @storage
@@ -48,7 +48,7 @@ Feature: Forgotten changes and values that are too small
     When the iscsi packets on the storage network are dropped
     And 8 seconds pass
     And all faults are healed
-    Then "web" answers within 100 seconds
+    Then "web" answers within 100 seconds, counted from "all faults are healed"
 
   @known_bad @fencing
   Scenario: A service that was left unmanaged does not fail over
@@ -66,7 +66,7 @@ Feature: Forgotten changes and values that are too small
     When the property "cluster-recheck-interval" of the cluster is changed to "73s"
     And 10 seconds pass
     And the power of the active node is cut
-    Then the invariant "failover budget" is violated within 60 seconds
+    Then the invariant "failover budget" is violated within 60 seconds, counted from "the power"
 
   @control @fencing
   Scenario: A service that is managed again fails over
@@ -83,7 +83,7 @@ Feature: Forgotten changes and values that are too small
     When the property "cluster-recheck-interval" of the cluster is changed to "73s"
     And 15 seconds pass
     And the power of the active node is cut
-    Then "web" relocates to the standby within 30 seconds
+    Then "web" relocates to the standby within 30 seconds, counted from "the power"
 
   @known_bad @fencing
   Scenario: Maintenance mode that was left on prevents a failover
@@ -101,7 +101,7 @@ Feature: Forgotten changes and values that are too small
     When the property "cluster-recheck-interval" of the cluster is changed to "73s"
     And 10 seconds pass
     And the power of the active node is cut
-    Then the invariant "failover budget" is violated within 60 seconds
+    Then the invariant "failover budget" is violated within 60 seconds, counted from "the power"
 
   @control @fencing
   Scenario: The service fails over after maintenance mode is switched off
@@ -118,7 +118,7 @@ Feature: Forgotten changes and values that are too small
     When the property "cluster-recheck-interval" of the cluster is changed to "73s"
     And 15 seconds pass
     And the power of the active node is cut
-    Then "web" relocates to the standby within 30 seconds
+    Then "web" relocates to the standby within 30 seconds, counted from "the power"
 
   @known_bad @fencing
   Scenario: A shortened token timeout turns a short pause into fencing
@@ -175,7 +175,7 @@ Feature: Forgotten changes and values that are too small
     And 5 seconds pass
     And the fault "clock-step" is healed
     And the process of "web" is killed
-    Then the invariant "failover budget" is violated within 60 seconds
+    Then the invariant "failover budget" is violated within 60 seconds, counted from "is killed"
 
   @control
   Scenario: A failed service is recovered if the clock was set back before its start
@@ -188,4 +188,4 @@ Feature: Forgotten changes and values that are too small
     And "web" is moved to the standby
     And 5 seconds pass
     And the process of "web" is killed
-    Then "web" answers within 30 seconds
+    Then "web" answers within 30 seconds, counted from "is killed"

@@ -69,7 +69,7 @@ Feature: Unsafe NFS exports
     And the power of the active node is cut
     Then "nfs" relocates to the standby within 45 seconds
     # The client keeps its mount, and has the lost records in its page cache.
-    And 10 more records are acknowledged by "nfs" within 60 seconds
+    And 10 more records are acknowledged by "nfs" within 105 seconds
     And acknowledged records of "nfs" are lost
 
   # A client reclaims its locks only from a server with the same scope. The default scope is the host name.
@@ -95,4 +95,4 @@ Feature: Unsafe NFS exports
     Given the topology "ha-nfs" is up and "nfs" is answering
     When "nfs" is moved to the standby
     Then "nfs" relocates to the standby within 45 seconds
-    And 20 more records are acknowledged by "nfs" within 30 seconds
+    And 20 more records are acknowledged by "nfs" within 75 seconds

@@ -52,6 +52,6 @@ Feature: Quorum
     And 7 seconds pass
     And the power of the standby is cut
     And the power of the second standby is cut
-    Then the active node loses quorum within 10 seconds
-    Then "webservice" runs nowhere within 30 seconds
+    Then the active node loses quorum within 10 seconds, counted from "the second standby is cut"
+    Then "webservice" runs nowhere within 30 seconds, counted from "the second standby is cut"
     And no service ran without quorum

@@ -144,7 +144,7 @@ Feature: Cluster file system
     When 5 seconds pass
     And all faults are healed
     Then the cluster has recovered within 60 seconds
-    And 20 more records are acknowledged by "farm" within 60 seconds
+    And 20 more records are acknowledged by "farm" within 120 seconds
     And every node reads the same of "farm"
 
   # A full disk leaves a partial record behind, which must not count as data loss.
@@ -155,5 +155,5 @@ Feature: Cluster file system
     And the service disk of node gfs-02 is full
     And 25 seconds pass
     And all faults are healed
-    Then 20 more records are acknowledged by "farm" within 30 seconds
+    Then 20 more records are acknowledged by "farm" within 30 seconds, counted from "all faults are healed"
     And no acknowledged record of "farm" is lost

@@ -9,7 +9,7 @@ Feature: Replicated disk
     And the power of the active node is cut
     Then the standby becomes primary of "r0" within 30 seconds
     And "ledger" relocates to the standby within 45 seconds
-    And 20 more records are acknowledged by "ledger" within 30 seconds
+    And 20 more records are acknowledged by "ledger" within 75 seconds
     And no acknowledged record of "ledger" is lost
     And the shared disk never had two writers
     When all faults are healed
@@ -28,7 +28,7 @@ Feature: Replicated disk
     And the packets of the active node on the storage network are 100 ms late
     And the power of the active node is cut
     Then "ledger" relocates to the standby within 45 seconds
-    And 20 more records are acknowledged by "ledger" within 30 seconds
+    And 20 more records are acknowledged by "ledger" within 75 seconds
     And no acknowledged record of "ledger" is lost
 
   @storage @fencing
@@ -42,7 +42,7 @@ Feature: Replicated disk
     And the packets of the active node on the storage network are 500 ms late
     And the power of the active node is cut
     Then "ledger" relocates to the standby within 45 seconds
-    And 20 more records are acknowledged by "ledger" within 30 seconds
+    And 20 more records are acknowledged by "ledger" within 75 seconds
     And at most 40 acknowledged records of "ledger" are lost, as its protocol allows
 
   @storage
@@ -97,7 +97,7 @@ Feature: Replicated disk
     And "ledger" does not answer for 1 second
     When all faults are healed
     Then the active node answers for "ledger" within 90 seconds
-    And 20 more records are acknowledged by "ledger" within 30 seconds
+    And 20 more records are acknowledged by "ledger" within 120 seconds
     And no acknowledged record of "ledger" is lost
     And both replicas of "r0" are up to date within 60 seconds
     And no replica had a history of its own
@@ -114,7 +114,7 @@ Feature: Replicated disk
     When 20 records have been acknowledged by "ledger" within 30 seconds
     And a split brain of "r0" is forced on the standby
     Then DRBD reports a split brain of "r0" within 30 seconds
-    And 20 more records are acknowledged by "ledger" within 30 seconds
+    And 20 more records are acknowledged by "ledger" within 60 seconds
     When the split brain of "r0" is repaired, and what the standby wrote is thrown away
     Then both replicas of "r0" are up to date within 60 seconds
     And no acknowledged record of "ledger" is lost

@@ -8,7 +8,7 @@ Feature: Highly available NFS server
     When 50 records have been acknowledged by "nfs" within 30 seconds
     And the power of the active node is cut
     Then "nfs" relocates to the standby within 45 seconds
-    And 20 more records are acknowledged by "nfs" within 30 seconds
+    And 20 more records are acknowledged by "nfs" within 75 seconds
     And no acknowledged record of "nfs" is lost
     And the client of "nfs" saw no more than a pause of 45 seconds
     And the file system was never mounted on two nodes
@@ -20,7 +20,7 @@ Feature: Highly available NFS server
     When 50 records have been acknowledged by "nfs" within 30 seconds
     And "nfs" is moved to the standby
     Then "nfs" relocates to the standby within 45 seconds
-    And 20 more records are acknowledged by "nfs" within 30 seconds
+    And 20 more records are acknowledged by "nfs" within 75 seconds
     And no acknowledged record of "nfs" is lost
     And the client of "nfs" saw no more than a pause of 45 seconds
     And nobody is fenced
@@ -32,7 +32,7 @@ Feature: Highly available NFS server
     And the heartbeat network of the active node is cut
     Then the active node is fenced within 20 seconds
     And "nfs" relocates to the standby within 45 seconds
-    And 20 more records are acknowledged by "nfs" within 30 seconds
+    And 20 more records are acknowledged by "nfs" within 75 seconds
     And no acknowledged record of "nfs" is lost
     And the client of "nfs" saw no more than a pause of 45 seconds
     And nothing was taken over before the fencing
@@ -43,7 +43,7 @@ Feature: Highly available NFS server
     When 50 records have been acknowledged by "nfs" within 30 seconds
     And the process of "nfs" is killed
     Then "nfs" is restarted in place on the active node within 40 seconds
-    And 20 more records are acknowledged by "nfs" within 30 seconds
+    And 20 more records are acknowledged by "nfs" within 70 seconds
     And no acknowledged record of "nfs" is lost
     And the client of "nfs" saw no more than a pause of 45 seconds
     And nobody is fenced

@@ -7,7 +7,7 @@ Feature: Durability of acknowledged writes
     When 50 records have been acknowledged by "ledger" within 30 seconds
     And the power of the active node is cut
     Then "ledger" relocates to the standby within 30 seconds
-    And 20 more records are acknowledged by "ledger" within 30 seconds
+    And 20 more records are acknowledged by "ledger" within 60 seconds
     And no acknowledged record of "ledger" is lost
     And the shared disk never had two writers
 
@@ -18,7 +18,7 @@ Feature: Durability of acknowledged writes
     And the active node hangs
     Then the active node is fenced within 20 seconds
     And "ledger" relocates to the standby within 30 seconds
-    And 20 more records are acknowledged by "ledger" within 30 seconds
+    And 20 more records are acknowledged by "ledger" within 60 seconds
     And no acknowledged record of "ledger" is lost
     And nothing was taken over before the fencing
 

@@ -9,7 +9,7 @@ Feature: Virtual machines as cluster resources
     And the power of the active node is cut
     Then "guest-1" relocates to the standby within 60 seconds
     And "guest-2" stays on the standby for 1 second
-    And 20 more records are acknowledged by "guest-1" within 30 seconds
+    And 20 more records are acknowledged by "guest-1" within 90 seconds
     And no acknowledged record of "guest-1" is lost
     And no acknowledged record of "guest-2" is lost
     And nothing was taken over before the fencing

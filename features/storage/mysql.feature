@@ -8,7 +8,7 @@ Feature: Database failover
     When 50 records have been acknowledged by "mysql" within 30 seconds
     And the power of the active node is cut
     Then "mysql" relocates to the standby within 45 seconds
-    And 20 more records are acknowledged by "mysql" within 30 seconds
+    And 20 more records are acknowledged by "mysql" within 75 seconds
     And no acknowledged record of "mysql" is lost
     And the file system was never mounted on two nodes
     And nothing was taken over before the fencing
@@ -29,7 +29,7 @@ Feature: Database failover
     And the heartbeat network of the active node is cut
     Then the active node is fenced within 20 seconds
     And "mysql" relocates to the standby within 30 seconds
-    And 20 more records are acknowledged by "mysql" within 30 seconds
+    And 20 more records are acknowledged by "mysql" within 60 seconds
     And no acknowledged record of "mysql" is lost
     And the VIP never had two owners
     And nothing was taken over before the fencing
@@ -45,7 +45,7 @@ Feature: Database failover
     When 50 records have been acknowledged by "mysql" within 30 seconds
     And the process of "mysql" is killed
     Then "mysql" is restarted in place on the active node within 20 seconds
-    And 20 more records are acknowledged by "mysql" within 30 seconds
+    And 20 more records are acknowledged by "mysql" within 50 seconds
     And no acknowledged record of "mysql" is lost
     And nobody is fenced for 2 seconds
 
@@ -60,7 +60,7 @@ Feature: Database failover
     When 50 records have been acknowledged by "mysql" within 30 seconds
     And "mysql" is moved to the standby
     Then "mysql" relocates to the standby within 30 seconds
-    And 20 more records are acknowledged by "mysql" within 30 seconds
+    And 20 more records are acknowledged by "mysql" within 60 seconds
     And no acknowledged record of "mysql" is lost
     And nobody is fenced
     And the file system was never mounted on two nodes

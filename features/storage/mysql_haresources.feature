@@ -8,7 +8,7 @@ Feature: MySQL pair on Heartbeat and DRBD
     When 50 records have been acknowledged by "mysql" within 30 seconds
     And the power of the active node is cut
     Then "mysql" relocates to the standby within 30 seconds
-    And 20 more records are acknowledged by "mysql" within 30 seconds
+    And 20 more records are acknowledged by "mysql" within 60 seconds
     And no acknowledged record of "mysql" is lost
     And the file system was never mounted on two nodes
     And the VIP never had two owners
@@ -21,7 +21,7 @@ Feature: MySQL pair on Heartbeat and DRBD
     When 50 records have been acknowledged by "mysql" within 30 seconds
     And the active node is put into standby
     Then "mysql" relocates to the standby within 40 seconds
-    And 20 more records are acknowledged by "mysql" within 30 seconds
+    And 20 more records are acknowledged by "mysql" within 70 seconds
     And no acknowledged record of "mysql" is lost
     And the file system was never mounted on two nodes
     And the VIP never had two owners
@@ -32,7 +32,7 @@ Feature: MySQL pair on Heartbeat and DRBD
     When 50 records have been acknowledged by "mysql" within 30 seconds
     And the process of "mysql" is killed
     Then "mysql" is restarted in place on the active node within 20 seconds
-    And 20 more records are acknowledged by "mysql" within 30 seconds
+    And 20 more records are acknowledged by "mysql" within 50 seconds
     And no acknowledged record of "mysql" is lost
 
   @storage
@@ -41,7 +41,7 @@ Feature: MySQL pair on Heartbeat and DRBD
     When 50 records have been acknowledged by "mysql" within 30 seconds
     And the service network of the active node is cut
     Then "mysql" relocates to the standby within 40 seconds
-    And 20 more records are acknowledged by "mysql" within 30 seconds
+    And 20 more records are acknowledged by "mysql" within 70 seconds
     And no acknowledged record of "mysql" is lost
     And the file system was never mounted on two nodes
     And the VIP never had two owners
@@ -59,7 +59,7 @@ Feature: MySQL pair on Heartbeat and DRBD
     When the networks of the active node are restored
     Then "mysql" stops answering within 30 seconds
     And the cluster has recovered within 90 seconds
-    And 20 more records are acknowledged by "mysql" within 30 seconds
+    And 20 more records are acknowledged by "mysql" within 120 seconds
     And no acknowledged record of "mysql" is lost
 
   @storage @fencing
@@ -72,6 +72,6 @@ Feature: MySQL pair on Heartbeat and DRBD
     And the active node hangs
     Then the active node is fenced within 20 seconds
     And "mysql" relocates to the standby within 40 seconds
-    And 20 more records are acknowledged by "mysql" within 30 seconds
+    And 20 more records are acknowledged by "mysql" within 70 seconds
     And no acknowledged record of "mysql" is lost
     And nothing was taken over before the fencing

@@ -55,7 +55,7 @@ Feature: Data on an NFS server
     When 50 records have been acknowledged by "ledger" within 30 seconds
     And the power of the active node is cut
     Then "ledger" relocates to the standby within 30 seconds
-    And 20 more records are acknowledged by "ledger" within 30 seconds
+    And 20 more records are acknowledged by "ledger" within 60 seconds
     And no acknowledged record of "ledger" is lost
     And the shared disk never had two writers
 

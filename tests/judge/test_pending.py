@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from fenceline.judge.pending import PendingItem, detection_s, may_change_pending, pending_changes, pending_items
+from fenceline.judge.pending import PendingItem, detection_s, may_change_pending, pending_items
 from fenceline.judge.timeline.causes import COMMAND
 from fenceline.judge.timeline.history import History
 from fenceline.model.event import DECISION_SOURCE
@@ -437,11 +437,6 @@ def test_nothing_is_left_to_wait_for_when_the_service_is_back():
     log = failed_over_and_healed().quorum(22, A, True, A, B)
     log.listen(23, B, False).vip(23, B, False).mount(23, B, False).mount(23.1, A).vip(23.1, A).listen(23.1, A)
     assert not any("failback" in what for what, _ in pending_at(log, 24))
-
-
-def test_a_state_is_watched_for_a_failback_only_until_shortly_before_its_deadline():
-    history = History([event for event in failed_over_and_healed().events if event.t_ns <= ns(21)], topology())
-    assert max(item.due_ns for item in pending_changes(history, ns(21), until_ns=ns(30))) == ns(29)
 
 
 def test_the_time_for_a_failback_follows_the_settings():

@@ -111,14 +111,11 @@ def test_the_wait_ends_at_the_budget(context, kinds):
         assert budget < settle(context.run.log, context.cluster.topology, context.progress) < 2 * budget
 
 
-@pytest.mark.parametrize("has_failed", [False, True])
 @pytest.mark.parametrize(
     ("case", "resources", "back_s", "waited_s"),
     [("it returns", 9, 100, (100, 115)), ("it only retries", 1, 900, (60, 70)), ("it never ends", 99, 900, (299, 301))],
 )
-def test_a_recovery_is_watched_past_the_budget_while_it_makes_progress(
-    context, has_failed, case, resources, back_s, waited_s
-):
+def test_a_recovery_is_watched_past_the_budget_while_it_makes_progress(context, case, resources, back_s, waited_s):
     log, back_ns = context.run.log, context.clock.now_ns() + back_s * SECOND
     names = (f"resource-{number % resources}" for number in range(100))
     replies(context, A)
@@ -127,9 +124,7 @@ def test_a_recovery_is_watched_past_the_budget_while_it_makes_progress(
         context.clock.every(1, lambda: replies(context, B, context.clock.now_ns() > back_ns)),
         context.clock.every(20, lambda: log.record("guest", B, "start.begin", {"resource": next(names)})),
     ):
-        assert (
-            waited_s[0] < settle(log, context.cluster.topology, context.progress, has_failed=has_failed) < waited_s[1]
-        )
+        assert waited_s[0] < settle(log, context.cluster.topology, context.progress) < waited_s[1]
 
 
 def test_the_log_continues_past_a_deadline_on_an_exact_clock(monkeypatch):
@@ -229,20 +224,20 @@ def test_the_state_is_queried_until_it_has_settled(context, monkeypatch):
             [PendingItem("the connection", now_ns + 10**11)] if context.clock.now() - started_at < 5 else []
         ),
     )
-    assert settle(context.run.log, context.cluster.topology, context.progress, query_state=lambda: calls.append(1)) < 10
+    assert settle(context.run.log, context.cluster.topology, context.progress, look=lambda: calls.append(1)) < 10
     assert len(calls) > 2
 
 
-def test_distant_deadlines_are_skipped_after_a_failed_step(context):
+def test_a_long_timed_fault_is_waited_for(context):
     context.run.log.record(
         "fault",
         None,
         "fault.begin",
-        {"id": 1, "fault": "io-load", "targets": [A], "params": {}, "impact": {}, "lasts_s": 600.0},
+        {"id": 1, "fault": "io-load", "targets": [A], "params": {}, "impact": {}, "lasts_s": 6.0},
     )
     context.run.log.record("fault", None, "fault.injected", {"id": 1})
     with answered_client(context, A):
-        assert settle(context.run.log, context.cluster.topology, context.progress, has_failed=True) < 0.3
+        assert settle(context.run.log, context.cluster.topology, context.progress) > 5
 
 
 def test_a_faults_duration_is_logged(cluster):

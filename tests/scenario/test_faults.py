@@ -1,6 +1,6 @@
 """The moment at which a scenario injects a fault."""
 
-from unittest.mock import Mock
+from unittest.mock import MagicMock
 
 import pytest
 
@@ -14,7 +14,7 @@ from fenceline.scenario.faults import ScenarioFaults
 )
 def test_a_lone_power_cut_follows_an_acknowledged_record(topology, active, waits):
     """A power cut 226 ms after the last one once passed an application that writes 200 ms after its reply."""
-    context = Mock()
+    context = MagicMock()
     context.cluster.topology, context.cluster.faults.active = load_topology(topology), active
     context.cluster.append_client.wait_acknowledged.side_effect = Timeout("a record", 1.0)
     ScenarioFaults(context).inject("power-off", node="a")
@@ -28,4 +28,4 @@ def test_deadlines_include_the_time_that_a_healing_takes(context, monkeypatch, h
     context.clock.sleep(5)
     monkeypatch.setattr(type(active.fault), "confirm_healed", lambda *_: context.clock.sleep(60) or {})
     heal(context.faults)
-    assert context.clock.now_ns() - context.since_fault.begin_ns == pytest.approx(60e9, abs=1e9)
+    assert context.clock.now_ns() - context.windows.last_action.start_ns == pytest.approx(60e9, abs=1e9)

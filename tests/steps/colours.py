@@ -2,9 +2,15 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
+from types import SimpleNamespace
+
 import pytest
 
-from fenceline.judge.registry import INVARIANTS
+from fenceline.judge import INVARIANTS, History, check
+from fenceline.model.event import NOW, RecordsRead, events_of
+from fenceline.model.verdict import CheckResult
+from fenceline.scenario.windows import Action, Change
 from fenceline.steps.invariants import invariant_step
 
 SOON = "0.2"
@@ -27,8 +33,31 @@ def invariant_holds(name):
     return invariant_step(INVARIANTS[name])
 
 
+def acted(context, change: Change = Change.FAULT, seconds_ago: float = 0.0) -> None:
+    """Note an action of a When step that is called "the fault"."""
+    ns = context.clock.ago(seconds_ago) if seconds_ago else context.clock.now_ns()
+    context.windows._groups[-1].append(Action("the fault", ns, ns, change))
+
+
 def fault_was(context, seconds_ago: float) -> None:
-    context.moments.last_fault_ns = context.clock.ago(seconds_ago)
+    """Start a new window in the past."""
+    context.windows.close_group()
+    acted(context, seconds_ago=seconds_ago)
+
+
+def interim(context, invariant: str) -> CheckResult:
+    """Return the result of a check for the log so far."""
+    return check(invariant, History(context.run.log.events(), context.cluster.topology))
+
+
+def reads_again(context) -> None:
+    """Make the client repeat the last read in the log whenever a step reads the records back."""
+    last = events_of(RecordsRead, context.run.log.events())[-1]
+
+    def read_back(service: str) -> None:
+        context.run.log.add(replace(last, t_ns=NOW, data=last.data | {"sent_ns": context.clock.now_ns()}))
+
+    context.cluster.append_client = SimpleNamespace(services=(last.service,), read_back=read_back)
 
 
 def keep(context, reply, *arguments, **named):

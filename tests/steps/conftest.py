@@ -19,6 +19,18 @@ def emit(context):
 
 
 @pytest.fixture
+def hold(emit):
+    """Return a function that records that a node takes or releases resources, such as "mount /srv/www"."""
+
+    def record(node, *resources, present=True):
+        for kind, value in map(str.split, resources):
+            fields = {"mount": ("mountpoint", "mounted"), "address": ("ip", "present"), "listen": ("port", "present")}
+            emit(node, kind, **dict(zip(fields[kind], (value, present), strict=True)))
+
+    return record
+
+
+@pytest.fixture
 def reply(context):
     """Return a function that records a reply or a failed request, sent now or ``sent_ago`` seconds ago."""
 

@@ -2,14 +2,12 @@
 
 from __future__ import annotations
 
-from types import SimpleNamespace
-
 import pytest
 
 from fenceline.core.errors import FaultError, Undecided
 from fenceline.steps import append_workload
 from tests.judge.register_logs import RegisterLog
-from tests.steps.colours import green, red
+from tests.steps.colours import fault_was, green, interim, reads_again, red
 
 
 @pytest.fixture
@@ -66,8 +64,9 @@ def test_the_wait_for_records_is_longer_if_a_time_scale_slows_the_writer(context
 def test_more_records_acknowledged(context, write):
     for number in range(1, 4):
         write(number)
+    fault_was(context, 0)
     red(append_workload.more_records_acknowledged, context, "1", "web", "0.1", match="1 more acknowledged")
-    context.clock.soon(4.9, write, 4)
+    context.clock.soon(4, write, 4)
     green(append_workload.more_records_acknowledged, context, "1", "web", "5")
 
 
@@ -78,7 +77,7 @@ def test_more_records_on_an_overloaded_host(context, write):
 
     context.clock.soon(0.3, late)
     context.clock.soon(0.6, write, 8)
-    with pytest.raises(Undecided, match="2 more acknowledged records .* waited for a CPU of the host"):
+    with pytest.raises(Undecided, match="2 more acknowledged records .* waited 0.3 s for a host CPU"):
         append_workload.more_records_acknowledged(context, "2", "web", "0.4")
 
 
@@ -98,7 +97,7 @@ def test_nothing_and_something_lost(context, write):
         append_workload.nothing_lost,
         context,
         "web",
-        match="durability: 1 acknowledged records of web were lost",
+        match="1 acknowledged records of web are lost",
     )
     green(append_workload.something_lost, context, "web")
 
@@ -112,7 +111,7 @@ def test_a_loss_that_the_replication_allows_is_still_a_loss(judged):
         .append(4, 4, "rs-02")
         .read_back(5, *([n, f"rs-0{1 + n // 4}", n] for n in (1, 4)))
     )
-    context.cluster.append_client = SimpleNamespace(services=("web",), read_back=lambda service: True)
-    assert not context.judge.is_violated("durability")
+    reads_again(context)
+    assert interim(context, "durability").found_nothing
     red(append_workload.nothing_lost, context, "web", match="2 acknowledged records of web are lost")
     green(append_workload.something_lost, context, "web")

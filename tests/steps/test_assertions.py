@@ -6,17 +6,17 @@ import hashlib
 
 import pytest
 
-from fenceline import Scenario
+from fenceline import Scenario, events
 from fenceline.core.errors import ClusterError, ClusterSilent, FaultError, Undecided
 from fenceline.machines.protocol import Power
 from fenceline.model.load import load_topology, load_with_overrides
 from fenceline.model.verdict import Verdict
-from fenceline.scenario.timed_assertions import DeadlineMissed
+from fenceline.scenario.windows import Change
 from fenceline.stacks.state import MemberState
 from fenceline.steps import assertions, directors
 from tests.fakes import make_cluster, make_context
 from tests.judge.logs import Log
-from tests.steps.colours import SOON, A, B, fault_was, green, keep, red
+from tests.steps.colours import SOON, A, B, acted, fault_was, green, interim, keep, red
 
 
 def test_relocates(context, reply):
@@ -26,7 +26,6 @@ def test_relocates(context, reply):
     reply("rs-02", service="other")
     reply("rs-02", sent_ago=60)  # sent before the fault
     red(assertions.relocates, context, "web", B, "0.1")
-    fault_was(context, 0.01)
     reply("rs-02")
     green(assertions.relocates, context, "web", B, "5")
 
@@ -42,7 +41,7 @@ def test_failed_relocation_hints_at_boot_time(context, reply):
 def test_late_relocation_fails(context, reply):
     fault_was(context, 40)
     reply("rs-02")
-    red(assertions.relocates, context, "web", B, "30", match="too late, after 40")
+    red(assertions.relocates, context, "web", B, "30", match="but after 40")
 
 
 def test_answers(context, reply):
@@ -132,10 +131,8 @@ def test_lost_probes_between_good_ones_are_no_outage(context, reply):
 def test_stays(context, reply):
     with keep(context, reply, "rs-01"):
         green(assertions.stays, context, "web", A, "5")
-        reply("rs-02")  # sent before the step, so it does not count
-        green(assertions.stays, context, "web", A, "5")
         context.clock.soon(4.9, reply, "rs-02")
-        red(assertions.stays, context, "web", A, "5", match="web was answered by a node other than rs-01")
+        red(assertions.stays, context, "web", A, "5", match="web was answered by rs-02")
 
 
 def test_request_sent_during_injection_does_not_count(context, emit, reply):
@@ -147,17 +144,18 @@ def test_request_sent_during_injection_does_not_count(context, emit, reply):
     emit("rs-01", "listen", port=80, present=True)
     red(assertions.answers, context, "web", "5.2", match="web answering: not within")
     red(assertions.relocates, context, "web", B, "5.2", match="web answered by rs-02: not within")
-    red(assertions.restarted_in_place, context, "web", A, "5.2", match="web answered by rs-01: not within")
+    red(assertions.restarted_in_place, context, "web", A, "5.2", match="web restarted on rs-01: not within")
     red(directors.machine_answers, context, A, "web", "5.2", match="web answered by rs-01: not within")
 
 
 def test_stays_needs_a_reply(context, reply):
     reply("rs-01")
-    red(assertions.stays, context, "web", A, "0.05", match="web answered by rs-01")
+    red(assertions.stays, context, "web", A, "0.05", match="web was not answered by rs-01")
 
 
 def test_stays_down(context, reply):
-    reply("rs-01")  # before the step began
+    reply("rs-01")  # before the fault
+    fault_was(context, 0)
     green(assertions.stays_down, context, "web", "0.1")
     with keep(context, reply, "rs-02", ok=False):
         green(assertions.stays_down, context, "web", "5")
@@ -170,10 +168,10 @@ def test_restarted_in_place(context, emit, reply):
     emit("rs-01", "listen", port=80, present=False)
     emit("rs-01", "listen", port=81, present=True)
     emit("rs-02", "listen", port=80, present=True)
-    red(assertions.restarted_in_place, context, "web", A, SOON, match="web's daemon restarted on rs-01: not within")
+    red(assertions.restarted_in_place, context, "web", A, SOON, match="its application did not start")
     fault_was(context, 0)
     emit("rs-01", "listen", port=80, present=True)
-    red(assertions.restarted_in_place, context, "web", A, SOON, match="web answered by rs-01: not within")
+    red(assertions.restarted_in_place, context, "web", A, SOON, match="web restarted on rs-01: not within")
     fault_was(context, 0)
     emit("rs-01", "listen", port=80, present=True)
     context.clock.sleep(0.1)
@@ -261,64 +259,39 @@ def test_restarted_node_is_not_a_survivor(context, emit):
     red(assertions.survivors_have_quorum, context, match="the survivors are: none")
 
 
-def test_runs_nowhere(context):
-    cluster = context.cluster
+def test_runs_nowhere(context, hold):
     green(assertions.runs_nowhere, context, "web", SOON)
-    cluster.holdings = {"rs-02": ["mount /srv/www"]}
-    red(assertions.runs_nowhere, context, "web", SOON, match="no node to hold a resource of web")
-    cluster.machines["rs-02"].state = Power.OFF
-    with pytest.raises(
-        Undecided, match=r"true [\d.]+ s after the fault, but it is unknown whether it was true within 0.2 s"
-    ):
-        assertions.runs_nowhere(context, "web", SOON)
-    fault_was(context, 0)
-    green(assertions.runs_nowhere, context, "web", SOON)
+    hold("rs-02", "mount /srv/www")
+    red(assertions.runs_nowhere, context, "web", SOON, match="rs-02 holds the mount")
+    context.cluster.machines["rs-02"].power_off()
+    red(assertions.runs_nowhere, context, "web", SOON, match="but after 0.7 s")
+    green(assertions.runs_nowhere, context, "web", "5")
 
 
 @pytest.mark.parametrize("part", ["mount /srv/www", "address 192.168.98.244", "listen 80"])
-def test_every_resource_counts(context, part):
-    context.cluster.holdings = {"rs-01": [part]}
-    red(assertions.runs_nowhere, context, "web", SOON, match="no node to hold a resource of web")
-    fault_was(context, 0)
-    red(assertions.node_stops, context, A, "web", SOON, match="rs-01 to have stopped web")
+def test_every_resource_counts(context, hold, part):
+    hold("rs-01", part)
+    red(assertions.runs_nowhere, context, "web", SOON, match="rs-01 holds")
+    red(assertions.node_stops, context, A, "web", SOON, match="rs-01 holds")
 
 
 def test_resources_of_other_services_do_not_count(tmp_path):
-    """Other services are ignored, and no resource of this one is overlooked."""
     with make_cluster(load_topology("services-3"), tmp_path) as cluster:
-        context = make_context(cluster, tmp_path, "web")
-        services = cluster.topology.services
-        web_service = services["web"]
-        other_keys = [
-            f"{kind} {value}"
-            for name, other_service in services.items()
-            if name != "web"
-            for kind, value in (
-                ("address", other_service.vip and other_service.vip.address),
-                ("mount", other_service.filesystem and other_service.filesystem.mountpoint),
-                ("listen", other_service.daemon and other_service.daemon.port),
-            )
-            if value
-        ]
-        assert other_keys
+        context, services = make_context(cluster, tmp_path, "web"), cluster.topology.services
         node = context.node(A)
-        cluster.holdings = {name: other_keys for name in cluster.topology.cluster_nodes}
-        for step in (
-            lambda: assertions.runs_nowhere(context, "web", "5"),
-            lambda: assertions.node_stops(context, A, "web", "5"),
-        ):
-            cluster.holdings[node] = other_keys
-            fault_was(context, 0)
-            green(step)
-            cluster.holdings[node] = [*other_keys, f"address {web_service.vip.address}"]
-            red(step, match="to hold a resource of web|to have stopped web")
+        cluster.log.add(events.Address(node=node, ip=str(services["app"].vip.address), present=True))
+        green(assertions.runs_nowhere, context, "web", "5")
+        green(assertions.node_stops, context, A, "web", "5")
+        cluster.log.add(events.Address(node=node, ip=str(services["web"].vip.address), present=True))
+        red(assertions.runs_nowhere, context, "web", "5")
+        red(assertions.node_stops, context, A, "web", "5")
 
 
-def test_shared_port_counts_for_neither_service(context):
+def test_shared_port_counts_for_neither_service(context, hold):
     web = context.cluster.topology.services["web"]
-    both = context.cluster.topology.model_copy(update={"services": {"web": web, "other": web}})
-    context.cluster.topology = both
-    context.cluster.holdings = {"rs-01": ["listen 80"]}
+    other = web.model_copy(update={"group": (web.daemon,)})
+    context.cluster.topology = context.cluster.topology.model_copy(update={"services": {"web": web, "other": other}})
+    hold("rs-01", "listen 80")
     green(assertions.node_stops, context, A, "web", "5")
 
 
@@ -327,28 +300,26 @@ def test_service_without_observable_resources_uses_the_cluster_status(tmp_path):
     alone = {"services": {"web": {"group": [{"kind": "resource", "agent": "ocf:pacemaker:Dummy"}]}}}
     with make_cluster(load_with_overrides("web-iscsi", [], alone, "a test"), tmp_path) as cluster:
         context = make_context(cluster, tmp_path, "web")
-        red(assertions.runs_nowhere, context, "web", SOON, match="no node to hold a resource of web")
-        red(assertions.node_stops, context, A, "web", SOON, match="rs-01 to have stopped web")
+        red(assertions.runs_nowhere, context, "web", SOON, match="the cluster runs it on rs-01")
+        red(assertions.node_stops, context, A, "web", SOON, match="the cluster runs it on rs-01")
         cluster.stack.changes = {"resources": ()}
         fault_was(context, 0)
         green(assertions.runs_nowhere, context, "web", "5")
         green(assertions.node_stops, context, A, "web", "5")
 
 
-def test_node_stops(context):
-    cluster = context.cluster
-    cluster.holdings = {"rs-01": ["address 192.168.98.244"], "rs-02": []}
-    red(assertions.node_stops, context, A, "web", SOON, match="rs-01 to have stopped web")
+def test_node_stops(context, hold):
+    hold("rs-01", "address 192.168.98.244")
+    red(assertions.node_stops, context, A, "web", SOON, match="rs-01 holds the address")
     fault_was(context, 0)
-    green(assertions.node_stops, context, B, "web", SOON)
-    context.clock.soon(4.5, cluster.holdings.clear)
+    context.clock.soon(4.5, lambda: hold("rs-01", "address 192.168.98.244", present=False))
     green(assertions.node_stops, context, A, "web", "5")
 
 
-def test_a_service_on_a_hung_node_does_not_run_nowhere(context):
-    context.cluster.holdings = {"rs-02": ["mount /srv/www"]}
-    context.cluster.machines["rs-02"].state = Power.PAUSED
-    red(assertions.runs_nowhere, context, "web", SOON, match="rs-02 holds one")
+def test_a_service_on_a_hung_node_does_not_run_nowhere(context, hold):
+    hold("rs-02", "mount /srv/www")
+    context.cluster.machines["rs-02"].pause()
+    red(assertions.runs_nowhere, context, "web", SOON, match="rs-02 holds the mount")
 
 
 @pytest.mark.parametrize(("node", "message"), [(A, "when it went off"), (B, "was not running it")])
@@ -382,7 +353,10 @@ def test_has_recovered(context):
     context.cluster.answering["web"] = False
     red(assertions.has_recovered, context, SOON, match="web does not answer on its VIP")
     context.cluster.answering["web"] = True
-    with pytest.raises(Undecided, match="the cluster is healthy: true"):
+    red(assertions.has_recovered, context, SOON, match="but after 0.7 s")
+    fault_was(context, 0)
+    context.clock.sleep(5)
+    with pytest.raises(Undecided, match="move this step up"):
         assertions.has_recovered(context, SOON)
 
 
@@ -463,7 +437,7 @@ def test_unmet_wait_makes_the_run_invalid(context, emit):
     with pytest.raises(FaultError, match="waited .* for the moon"):
         context.await_event(lambda event: event.kind == "moon", 0.1, "the moon")
     emit(None, "scenario.end")
-    evidence = context.judge.check("evidence")
+    evidence = interim(context, "evidence")
     assert evidence.verdict is Verdict.INVALID
     assert "awaited" in [event["data"].get("fault") for event in evidence.evidence]
     assert [event.data["reason"] for event in context.run.log.events() if event.kind == "fault.unconfirmed"] == [
@@ -473,15 +447,11 @@ def test_unmet_wait_makes_the_run_invalid(context, emit):
     assert context.await_event(lambda event: event.kind == "moon", 0.1, "the moon") >= 0
 
 
-def test_missed_deadline_is_a_failed_assertion():
-    assert issubclass(DeadlineMissed, AssertionError)
-
-
 def test_a_relocation_before_the_fault_does_not_count(context, reply):
     reply("rs-02")
     reply(ok=False)  # nor does a restart in place
     context.clock.sleep(0.001)
-    context.moments.mark_fault()
+    acted(context)
     context.clock.sleep(0.001)
     reply("rs-02")
     red(assertions.relocates, context, "web", B, SOON, match="where it ran already")
@@ -498,9 +468,8 @@ def test_the_audit_reports_a_kernel_panic(context, emit):
     red(assertions.audited, context, match="rs-02: the kernel crashed")
 
 
-def test_a_state_with_a_deadline_must_outlast_a_scheduled_step_that_is_due(context, emit):
-    context.cluster.holdings = {"rs-02": (held := [])}
-    context.anchors.after("the standby boots", 5, lambda: held.append("mount /srv/www"), "a late step")
+def test_a_state_with_a_deadline_must_outlast_a_scheduled_step_that_is_due(context, emit, hold):
+    context.anchors.after("the standby boots", 5, lambda: hold("rs-02", "mount /srv/www"), "a late step")
     emit("rs-02", "agent.start")
     try:
         red(assertions.runs_nowhere, context, "web", "30")
@@ -508,31 +477,30 @@ def test_a_state_with_a_deadline_must_outlast_a_scheduled_step_that_is_due(conte
         context.anchors.end()
 
 
-def test_a_scheduled_step_moves_no_deadline(context, emit):
-    context.cluster.holdings = {"rs-02": (held := [])}
-
+@pytest.mark.parametrize("within", ["10", "30"])
+def test_a_scheduled_step_moves_no_deadline(context, emit, hold, within):
     def mount_for_a_while() -> None:
-        context.moments.mark_fault()
-        held.append("mount /srv/www")
-        context.clock.soon(20, held.clear)
+        with context.windows.acting(Change.FAULT):
+            hold("rs-02", "mount /srv/www")
+        context.clock.soon(20, lambda: hold("rs-02", "mount /srv/www", present=False))
 
     context.anchors.after("the standby boots", 20, mount_for_a_while, "a late step")
     emit("rs-02", "agent.start")
-    green(assertions.runs_nowhere, context, "web", "10")
-    red(assertions.runs_nowhere, context, "web", "30")
+    context.clock.sleep(21)
+    red(assertions.runs_nowhere, context, "web", within)
 
 
-def test_a_service_that_came_back_has_not_stayed_unless_a_step_expected_that(context, reply):
+def test_a_service_that_came_back_has_not_stayed_whatever_other_steps_expect(context, reply):
     reply("rs-01")
     context.clock.sleep(1)
-    context.moments.mark_fault()
+    acted(context)
     context.clock.sleep(1)
     reply("rs-02")
     context.clock.sleep(1)
     with keep(context, reply, "rs-01"):
-        red(assertions.stays, context, "web", A, "1", match="web had left rs-01")
+        red(assertions.stays, context, "web", A, "1", match="web was answered by rs-02")
         green(assertions.relocates, context, "web", A, "30")
-        green(assertions.stays, context, "web", A, "1")
+        red(assertions.stays, context, "web", A, "1")
 
 
 @pytest.mark.parametrize("policy", ["ignore", "freeze"])

@@ -9,7 +9,7 @@ from fenceline.steps import cluster_fs
 from tests.fakes import make_cluster, make_context
 from tests.judge import logs
 from tests.judge.logs import A, B
-from tests.steps.colours import green, red
+from tests.steps.colours import acted, green, red
 
 FIRST = "the first node"
 BOTH = [[1, A, 1], [2, B, 1]]
@@ -111,7 +111,7 @@ def test_acknowledged_everywhere(farm):
 
 def test_written_again(farm):
     write(farm, A)
-    red(cluster_fs.written_again, farm, "web", FIRST, "0.1", match="rs-01 to lose another node: not within")
+    red(cluster_fs.written_again, farm, "web", FIRST, "0.1", match="rs-01 did not lose another node")
     lose(farm)
     write(farm, A)  # before the lock manager knows
     red(cluster_fs.written_again, farm, "web", FIRST, "2", match="web written through rs-01: not within")
@@ -125,21 +125,21 @@ def test_written_again(farm):
 def test_written_again_after_a_fault_was_healed(farm):
     """The loss preceded the heal. Records from before the heal do not count."""
     lose(farm, 3)
-    farm.moments.mark_fault()
+    acted(farm)
     red(cluster_fs.written_again, farm, "web", FIRST, "0.2", match="web written through rs-01: not within")
     write(farm, A)
     green(cluster_fs.written_again, farm, "web", FIRST, "5")
-    farm.moments.mark_fault()
+    acted(farm)
     farm.run.log.record("fault", None, "fault.begin", {"id": 1, "fault": "x", "targets": [], "params": {}})
     write(farm, A)
-    red(cluster_fs.written_again, farm, "web", FIRST, "0.2", match="rs-01 to lose another node: not within")
+    red(cluster_fs.written_again, farm, "web", FIRST, "0.2", match="rs-01 did not lose another node")
 
 
 def test_written_again_after_manual_fencing(farm):
     lose(farm, 2)
-    farm.moments.mark_fault()
+    acted(farm)
     farm.run.log.record(
-        "fault", None, "fault.begin", {"id": 2, "fault": "manual-fencing", "targets": [B], "params": {}}
+        "fault", None, "fault.begin", {"id": 2, "fault": "manual-fencing", "impact": {"assumed_fenced": [B]}}
     )
     red(cluster_fs.written_again, farm, "web", FIRST, "0.2", match="web written through rs-01: not within")
     write(farm, A)
@@ -172,7 +172,7 @@ def test_freeze_needs_a_write_attempt(farm):
 
 def test_unresponsive_node_is_not_frozen(farm):
     farm.clock.soon(0.05, write, farm, A, False)
-    red(cluster_fs.frozen, farm, "web", FIRST, "0.2", match="web answered by rs-01")
+    red(cluster_fs.frozen, farm, "web", FIRST, "0.2", match="web was not answered by rs-01")
 
 
 def test_froze(farm):
@@ -195,6 +195,6 @@ def test_reads_the_same(farm):
 
 
 def test_reads_differ(farm):
-    red(cluster_fs.reads_differ, farm, "web", match="same on every node: web, read 2 times")
+    red(cluster_fs.reads_differ, farm, "web", match="expected different records of web")
     farm.read = {A: BOTH, B: BOTH[::-1]}
     green(cluster_fs.reads_differ, farm, "web")

@@ -13,6 +13,8 @@ from fenceline.api.step_patterns import check_arguments
 from fenceline.core.errors import ClusterError, FaultError, Undecided
 from fenceline.judge import History, judge
 from fenceline.judge.exemptions.scenario import manual_changes
+from fenceline.judge.expectations import invariants
+from fenceline.judge.expectations.predicates import Observation
 from fenceline.model.impact import Impact
 from fenceline.model.load import load_topology
 from fenceline.model.verdict import Verdict
@@ -22,7 +24,7 @@ from fenceline.scenario.manual_actions import manual_action
 from fenceline.scenario.step_requirements import matches
 from fenceline.steps import assertions, commands, failover
 from tests.judge import logs
-from tests.steps.colours import SOON, A, B, fault_was, green, red
+from tests.steps.colours import SOON, A, B, acted, fault_was, green, red
 
 
 def answers(context, *replies):
@@ -69,7 +71,7 @@ def test_a_when_command_that_fails_makes_the_run_invalid(context):
 
 def test_exit_status(context):
     answers(context, 3)
-    red(commands.exits_with, context, "x", A, match="to exit with status 0 on rs-01: it exited with status 3")
+    red(commands.exits_with, context, "x", A, match="exiting with status 0 on rs-01; it exited with status 3")
     red(commands.exits_with, context, "x", A, "0", SOON)
     green(commands.exits_with, context, "x", A, "3")
     answers(context, 1, 1, 0)
@@ -208,7 +210,7 @@ def test_fails_over(context, reply):
     reply("rs-01")  # restarted in place
     red(failover.fails_over, context, "web", None, SOON, match="another node than rs-01")
     red(failover.fails_over, context, None, B, SOON)
-    red(failover.fails_over, context, None, A, match="where it ran already")
+    red(failover.fails_over, context, None, A, SOON, match="where it ran already")
     reply("rs-02")
     green(failover.fails_over, context)
     green(failover.fails_over, context, None, B)
@@ -217,11 +219,10 @@ def test_fails_over(context, reply):
 def test_a_failback_before_the_fault_is_no_failover(context, emit, reply):
     reply("rs-02")
     context.clock.sleep(1)
-    context.moments.mark_step_start("when")
     emit(None, "fault.healed", id=1)
     reply("rs-01")
     context.clock.sleep(1)
-    context.moments.mark_fault()
+    acted(context)
     emit(None, "fault.begin", id=2, fault="clock-step", targets=[], params={})
     context.clock.sleep(0.01)
     reply("rs-01")
@@ -231,17 +232,14 @@ def test_a_failback_before_the_fault_is_no_failover(context, emit, reply):
 def test_a_later_action_gives_a_failover_no_more_time(context, reply):
     reply("rs-01")
     context.clock.sleep(1)
-    context.moments.mark_step_start("when")
-    context.moments.mark_fault()
+    acted(context)
     context.clock.sleep(3)
     reply("rs-02")
     context.clock.sleep(1)
-    context.moments.mark_step_start("when")
-    context.moments.mark_fault()
-    context.moments.mark_step_start("then")
+    acted(context)
     context.clock.sleep(0.1)
     reply("rs-02")
-    red(failover.fails_over, context, None, None, "1", match="answered by rs-02")
+    red(failover.fails_over, context, None, None, "1", match="but after 3.0 s")
     green(failover.fails_over, context, None, None, "5")
 
 
@@ -259,7 +257,7 @@ def test_the_downtime(judged):
 
 
 def test_a_split_brain_is_undecided_where_two_primaries_are_allowed(judged, monkeypatch):
-    monkeypatch.setattr(failover, "assert_invariant", lambda *_, **__: None)  # all others hold
+    monkeypatch.setattr(invariants, "holds", lambda *_, **__: Observation(""))  # all others hold
     with pytest.raises(Undecided, match="single_primary: false"):
         failover.no_split_brain(judged(logs.Log(load_topology("redis-sentinel")).ready(1).end(2)))
 
@@ -315,5 +313,5 @@ def test_a_python_test_gets_the_logged_lines_or_no_answer(context, log_line):
     log_line("rs-01", "[fenceline: 7 lines dropped]")
     with pytest.raises(Undecided, match="not all lines were kept"):
         Scenario(context).events(events.LoggedLine)
-    with pytest.raises(FaultError, match="a log contains"):
+    with pytest.raises(FaultError, match="expect_log_line"):
         Scenario(context).expect_event(events.LoggedLine, within_s=1)

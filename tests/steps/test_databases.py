@@ -2,20 +2,20 @@
 
 from __future__ import annotations
 
-from types import SimpleNamespace
-
 import pytest
 
 from fenceline.core.errors import Undecided
+from fenceline.scenario.windows import Change
 from fenceline.steps import databases, ipv6
 from tests.judge.register_logs import RegisterLog, operation
-from tests.steps.colours import SOON, B, green, red
+from tests.steps.colours import SOON, B, acted, green, reads_again, red
 
 
 @pytest.fixture
 def operate(context, emit, monkeypatch):
     """Return a function that records a client's operation, by default one that was sent after the fault."""
-    monkeypatch.setattr(context, "node", {"the primary": "rs-01", B: "rs-02"}.get)
+    monkeypatch.setattr(context, "node", {B: "rs-02"}.get)
+    emit(None, "ready", roles={"the primary": "rs-01"})
     context.clock.sleep(0.001)
 
     def record(node, action, value, sent_ago=0.0, **data):
@@ -40,24 +40,22 @@ def test_a_promotion_is_an_acknowledged_write_through_the_vip(context, operate):
 def test_a_promotion_before_the_fault_does_not_count(context, operate):
     operate("rs-02", "write", 1)
     context.clock.sleep(0.001)
-    context.moments.mark_fault()
+    acted(context)
     context.clock.sleep(0.001)
     operate("rs-02", "write", 2)
     red(databases.a_replica_is_promoted, context, "1", match="another node than rs-02")
-    red(databases.is_promoted, context, B, "60", match="was the primary already")
+    red(databases.is_promoted, context, B, "1", match="was the primary already")
     operate("rs-01", "write", 3)
     green(databases.a_replica_is_promoted, context, "60")
 
 
-def test_a_promotion_may_precede_a_healing_in_the_same_when_steps_but_not_a_fault(context, operate, emit):
-    context.moments.mark_step_start("when")
+def test_a_promotion_may_precede_a_healing_in_the_same_when_steps_but_not_the_next_fault(context, operate):
+    acted(context)
     context.clock.sleep(0.001)
     operate("rs-02", "write", 1)
-    context.moments.mark_fault()
-    context.clock.sleep(0.001)
-    operate("rs-02", "write", 2)
+    acted(context, Change.HEAL)
     green(databases.is_promoted, context, B, "60")
-    emit(None, "fault.begin", id=1, fault="clock-step", targets=[], params={})
+    acted(context)
     red(databases.is_promoted, context, B, "60", match="was the primary already")
 
 
@@ -68,7 +66,7 @@ def test_a_replica_follows_when_it_returns_a_new_write_of_another_node(context, 
     operate("rs-01", "write", 3)
     operate("rs-02", "read", 1)
     operate("rs-02", "read", 2)
-    red(databases.follows, context, B, SOON, match="rs-02 to return a new write")
+    red(databases.follows, context, B, SOON, match="rs-02 returning a new write")
     operate("rs-02", "read", 3)
     green(databases.follows, context, B, "60")
 
@@ -78,7 +76,7 @@ def test_a_promoted_replica_follows_no_more(context, operate):
     operate("rs-02", "read", 1)
     context.clock.sleep(1)
     operate("rs-02", "write", 2)
-    red(databases.follows, context, B, "5", match="rs-02 to return a new write")
+    red(databases.follows, context, B, "5", match="rs-02 returning a new write")
 
 
 def test_rpo_at_most(judged):
@@ -87,7 +85,8 @@ def test_rpo_at_most(judged):
         for number in (1, 2, 3):
             log.append(number, number, "rs-01")
         context = judged(log.read_back(5, *([number, "rs-01", number] for number in surviving)))
-        context.cluster.append_client = SimpleNamespace(services=("web",), read_back=lambda service: is_readable)
+        if is_readable:
+            reads_again(context)
         return context
 
     green(databases.rpo_at_most, context_after(1, 2, 3), "web", "0")
@@ -107,15 +106,15 @@ def test_duplicate_address_detection(context, emit):
     green(ipv6.detection_fails, context, B, "60")
 
 
-def test_a_later_heal_gives_a_promotion_no_more_time(context, operate, emit, reply):
+def test_a_later_heal_gives_a_promotion_no_more_time(context, operate, emit):
     operate("rs-01", "write", 1)
-    context.moments.mark_step_start("when")
+    acted(context)
     emit(None, "fault.begin", id=1, fault="power-off", targets=["rs-01"], params={})
     context.clock.sleep(30)
-    reply("rs-02")
+    operate("rs-02", "write", 2)
     context.clock.sleep(10)
     emit(None, "fault.healed", id=1)
-    context.moments.mark_fault()
+    acted(context, Change.HEAL)
     context.clock.sleep(0.1)
     operate("rs-02", "write", 2)
     red(databases.a_replica_is_promoted, context, "5", match="not within 5 s")

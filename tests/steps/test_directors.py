@@ -20,34 +20,35 @@ def test_all_answered(context, reply):
         with keep(
             context, reply, None, ok=False, kind="reply.routed"
         ):  # must not pass merely because those clients were ignored
-            red(directors.all_answered, context, "web", SOON, match="web to answer every client: not within 0.2 s")
+            red(directors.all_answered, context, "web", SOON, match="web answering.*: not within 0.2 s")
 
 
 def test_all_answered_waits_for_the_last_request(context, reply):
     """A client times out after a second, so its last failure is not logged yet at the deadline."""
     fault_was(context, 0)
     with keep(context, reply, "rs-02"), keep(context, reply, None, ok=False, sent_ago=1.0):
-        red(directors.all_answered, context, "web", SOON, match="web to answer every client: not within 0.2 s")
+        red(directors.all_answered, context, "web", SOON, match="web answering.*: not within 0.2 s")
 
 
 def test_only_answers(context, reply):
     with keep(context, reply, "rs-02"):
         green(directors.only_answers, context, B, "web", "5")
-        reply("rs-01")  # before the step began
+        reply("rs-01")
+        fault_was(context, 0)
         green(directors.only_answers, context, B, "web", "5")
     with keep(context, reply, "rs-01"):
-        red(directors.only_answers, context, B, "web", "5", match="web was answered by a machine other than rs-02")
+        red(directors.only_answers, context, B, "web", "5", match="web was answered by rs-01")
 
 
 def test_silence_does_not_count_as_an_answer(context):
-    red(directors.only_answers, context, B, "web", "0.05", match="web answered by rs-02")
+    red(directors.only_answers, context, B, "web", "0.05", match="web was not answered by rs-02")
 
 
 def test_director_answers_if_it_has_the_vip(tmp_path):
     """The replies come from a real server or from an NFS server's client, so the step could never pass otherwise."""
     with make_cluster(load_topology("lvs-keepalived"), tmp_path) as cluster:
         context = make_context(cluster, tmp_path, "web")
-        red(directors.machine_answers, context, B, "web", SOON, match="web answered by way of lb2: not within")
+        red(directors.machine_answers, context, B, "web", SOON, match="web answered by lb2: not within")
         cluster.log.record("guest", "lb2", "address", {"ip": "192.168.70.200", "device": "eth1", "present": True})
         cluster.log.record(
             "client",
@@ -80,14 +81,15 @@ def test_a_service_does_not_stay_on_a_hung_director_that_keeps_the_vip(tmp_path,
             record("guest", "lb2", "address", vip)
 
         record("guest", "lb1", "address", vip)
-        red(assertions.stays, context, "web", A, "0.1", match="web answered by lb1")
+        red(assertions.stays, context, "web", A, "0.1", match="web was not answered by lb1")
         with context.clock.every(0.02, answer):
             green(assertions.stays, context, "web", A, "1")
             green(directors.only_answers, context, "node www1", "web", "1")
-            red(assertions.stays, context, "web", B, "1", match="other than lb2")
+            red(assertions.stays, context, "web", B, "1", match="lb1 took the address")
             context.clock.soon(0.1 if was_before else 3.0, take_over)
             context.clock.sleep(1)
-            red(assertions.stays, context, "web", A, "5", match="other than lb1")
+            red(assertions.stays, context, "web", A, "5", match="lb2 took the address")
+            fault_was(context, 0)
             green(directors.only_answers, context, B, "web", "1")
 
 

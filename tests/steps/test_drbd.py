@@ -4,11 +4,11 @@ from __future__ import annotations
 
 import pytest
 
-from fenceline.core.errors import ClusterError, FaultError
+from fenceline.core.errors import ClusterError, FaultError, Undecided
 from fenceline.model.load import load_topology
 from fenceline.steps import drbd
 from tests.fakes import make_cluster, make_context
-from tests.steps.colours import green, invariant_holds, red
+from tests.steps.colours import acted, green, invariant_holds, red
 
 A, B = "the active node", "the standby"
 
@@ -37,6 +37,8 @@ def ledger(replicas):
         is_read = True
 
         def read_back(self, service):
+            if not self.is_read:
+                return False
             replicas.run.log.record(
                 "client",
                 None,
@@ -69,10 +71,18 @@ def ledger(replicas):
     return replicas.cluster.append_client
 
 
-def test_both_replicas_are_the_same(replicas):
-    green(drbd.in_sync, replicas, "r0", "0.2")
-    replicas.cluster.drbd["node2"]["kib"] = 8
-    red(drbd.in_sync, replicas, "r0", "0.2", match="both replicas of r0 to be up to date")
+def test_both_replicas_are_the_same(replicas, report):
+    for node in ("node1", "node2"):
+        red(drbd.in_sync, replicas, "r0", "0.2", match="both replicas of r0 up to date: not within")
+        report("drbd.connection", node, connection="Connected")
+        report("drbd.disk", node, disk="UpToDate", peer_disk="UpToDate")
+        report("drbd.oos", node, kib=0)
+    green(drbd.in_sync, replicas, "r0", "5")
+    report("drbd.oos", "node2", kib=8)
+    red(drbd.in_sync, replicas, "r0", "5")
+    report("drbd.oos", "node2", kib=0)
+    replicas.cluster.machines["node2"].reset()
+    red(drbd.in_sync, replicas, "r0", "60")
 
 
 def test_split_brain_is_reported(replicas, report):
@@ -83,7 +93,7 @@ def test_split_brain_is_reported(replicas, report):
     green(drbd.split_brain_reported, replicas, "r0", "5")
     red(invariant_holds("no split brain"), replicas, match="the replicas of r0 had diverged")
     replicas.clock.sleep(1)
-    replicas.moments.mark_fault()
+    acted(replicas)
     red(drbd.split_brain_reported, replicas, "r0", "0.1")  # this fault has caused none
 
 
@@ -113,15 +123,22 @@ def test_lost_at_most(replicas, ledger):
     red(drbd.lost_at_most, replicas, "1", "ledger", match="2 acknowledged records of ledger are lost, at most 1")
     # within the step's limit, but more than protocol C allows
     red(drbd.lost_at_most, replicas, "2", "ledger", match="protocol C may lose none")
+
+
+def test_records_that_cannot_be_read_are_not_intact(replicas, ledger):
+    ledger.append(1, "node1")
+    ledger.stored = (1,)
+    green(drbd.lost_at_most, replicas, "2", "ledger")
     ledger.is_read = False
-    red(drbd.lost_at_most, replicas, "2", "ledger", match="could not be read")
+    with pytest.raises(Undecided, match="could not be read"):
+        drbd.lost_at_most(replicas, "2", "ledger")
 
 
 def test_writer_of_lost_records(replicas, ledger):
     ledger.append(1, "node1")
     ledger.append(2, "node2")
     ledger.stored = (1, 2)
-    red(drbd.lost_by, replicas, "ledger", B, match="no acknowledged record of ledger is lost")
+    red(drbd.lost_by, replicas, "ledger", B, match="none is lost")
     ledger.stored = (1,)
     green(drbd.lost_by, replicas, "ledger", B)
     ledger.stored = ()

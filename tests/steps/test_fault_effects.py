@@ -7,13 +7,16 @@ from itertools import cycle
 import pytest
 
 from fenceline import Scenario
+from fenceline.judge import History
+from fenceline.judge.expectations.decision import check_steps
 from fenceline.machines.protocol import Power
 from fenceline.model.load import load_topology, load_with_overrides
 from fenceline.scenario.manual_actions import manual_action
+from fenceline.scenario.windows import Change
 from fenceline.stacks.state import MemberState
 from fenceline.steps import assertions, clients, directors, interruptions
 from tests.fakes import make_cluster, make_context
-from tests.steps.colours import green, red
+from tests.steps.colours import acted, green, red
 
 A, B = "the active node", "the standby"
 
@@ -22,8 +25,7 @@ A, B = "the active node", "the standby"
 def cut(context):
     """Return a context in which the standby's cable has just been unplugged."""
     log = context.run.log
-    context.moments.mark_step_start("when")
-    context.moments.mark_fault()
+    acted(context)
     log.record(
         "fault",
         None,
@@ -31,7 +33,6 @@ def cut(context):
         {"id": 1, "fault": "network-cut", "targets": ["rs-02"], "params": {}, "impact": {"lost": ["rs-02"]}},
     )
     log.record("fault", None, "fault.injected", {"id": 1})
-    context.moments.mark_step_start("then")
     return context
 
 
@@ -61,7 +62,7 @@ def answered(context, seconds: float):
 
 def test_nobody_is_fenced(cut):
     cut.clock.soon(3.0, cut.run.log.record, "machine", "rs-02", "power.off", {"why": "fence"})
-    red(assertions.nobody_fenced, cut, match="a node was fenced, 3.0 s after the fault")
+    red(assertions.nobody_fenced, cut, match="rs-02 was fenced \\(3.0 s after")
 
 
 def test_the_outage_was_at_most(cut):
@@ -78,7 +79,7 @@ def test_ongoing_outage_is_waited_for(cut):
 
 def test_was_not_interrupted(cut):
     with answered(cut, 2.0):
-        red(interruptions.not_interrupted, cut, "web", match="a client got no answer")
+        red(interruptions.not_interrupted, cut, "web", match="it was down for 3")
 
 
 def workload(context, reads_fail=lambda t: False, writes_fail=lambda t: False):
@@ -108,14 +109,14 @@ def test_short_outages_that_keep_coming_add_up(cut):
 @pytest.mark.parametrize("stream", ["reads_fail", "writes_fail"])
 def test_a_stray_reply_is_no_relocation(cut, stream):
     with workload(cut, **{stream: lambda t: 0.2 < t < 8}):
-        red(assertions.relocates, cut, "web", B, "5", match="steady reads and writes: not within 5 s")
+        red(assertions.relocates, cut, "web", B, "5", match="without steady reads")
         green(assertions.relocates, cut, "web", B, "9")
 
 
 def test_a_restart_is_not_over_while_writes_still_fail(cut):
     cut.run.log.record("guest", "rs-02", "listen", {"port": 80, "present": True})
     with workload(cut, writes_fail=lambda t: 0.2 < t < 8):
-        red(assertions.restarted_in_place, cut, "web", B, "5", match="steady reads and writes: not within 5 s")
+        red(assertions.restarted_in_place, cut, "web", B, "5", match="without steady reads")
 
 
 def test_a_relocation_is_not_over_while_some_requests_still_fail(cut):
@@ -168,21 +169,19 @@ def unnoticed(request, context, emit):
     emit("rs-01", "listen", port=80, present=True)
     context.clock.sleep(5)
     reply(context, "rs-01")
-    context.moments.mark_step_start("when")
-    context.moments.mark_fault()
+    acted(context)
     if request.param == "command":
         with manual_action(context.run.log, context.cluster.topology, "rs-01", "ip link set eth2 down"):
             pass
     else:
         emit(None, "fault.begin", id=1, fault="disk-errors", targets=[], params={}, impact={"disturbed": ["web"]})
         emit(None, "fault.injected", id=1)
-    context.moments.mark_step_start("then")
     return context
 
 
 def test_a_fencing_after_the_next_monitor_counts(unnoticed):
     unnoticed.clock.soon(15.0, unnoticed.run.log.record, "machine", "rs-01", "power.off", {"why": "fence"})
-    red(assertions.nobody_fenced, unnoticed, match="a node was fenced, 15.0 s after the fault")
+    red(assertions.nobody_fenced, unnoticed, match="rs-01 was fenced \\(15.0 s after")
 
 
 def test_an_outage_after_the_next_monitor_counts(unnoticed):
@@ -212,51 +211,51 @@ def test_replies_before_the_outage_do_not_meet_a_deadline(unnoticed, step, kind)
 def test_a_recovery_before_the_action_has_shown_is_none(unnoticed, monkeypatch):
     """The cluster is healthy at the step's start and end, but not at its deadline."""
     started_at, cluster = unnoticed.clock.now(), unnoticed.cluster
-    monkeypatch.setattr(cluster, "problems", lambda: ["rs-02 is off"] * (1 < unnoticed.clock.now() - started_at < 4))
+    monkeypatch.setattr(
+        "fenceline.cluster.cluster.health_problems",
+        lambda _: ["rs-02 is off"] * (1 < cluster.clock.now() - started_at < 4),
+    )
     unnoticed.clock.soon(1.5, unnoticed.run.log.record, "machine", "rs-02", "power.off", {"why": "reboot"})
     red(assertions.has_recovered, unnoticed, "2", match="rs-02 is off")
 
 
-@pytest.mark.parametrize("end", [("fault.healed", {"id": 1}), ("health", {"problems": [], "asked_ns": 0})])
+@pytest.mark.parametrize("end", [Change.HEAL, Change.COMMAND])
 def test_a_failover_in_an_earlier_round_of_the_same_when_steps_does_not_count(context, emit, end):
     reply(context, "rs-01")
     context.clock.sleep(1)
-    context.moments.mark_step_start("when")
     for number in (1, 2):
-        context.moments.mark_fault()
+        acted(context)
         emit(None, "fault.begin", id=number, fault="service-kill", targets=[], params={})
         context.clock.sleep(1)
         reply(context, "rs-02")
         context.clock.sleep(1)
         if number == 1:
-            emit(None, end[0], **end[1])
+            acted(context, end)
     with workload(context):
         red(lambda: Scenario(context).expect_failover(within_s=5), match="another node than rs-02")
 
 
 def test_clients_that_write_must_be_answered_too(cut):
     with workload(cut, writes_fail=lambda t: 0.2 < t < 8):
-        cut.faults.is_lost = lambda node: False
-        red(directors.all_answered, cut, "web", "5", match="steady reads and writes: not within 5 s")
+        red(directors.all_answered, cut, "web", "5", match="writes were still failing")
 
 
-def test_the_gap_of_a_failover_is_not_running_nowhere(context, emit):
-    context.cluster.holdings = {"rs-01": [], "rs-02": []}
+def test_the_gap_of_a_failover_is_not_running_nowhere(context, emit, hold):
     reply(context, "rs-01")
     context.clock.sleep(0.01)
-    context.moments.mark_fault()
+    acted(context)
     emit(None, "fault.begin", id=1, fault="power-off", targets=["rs-01"], params={}, impact={"lost": ["rs-01"]})
     emit(None, "fault.injected", id=1)
     context.clock.soon(1.0, lambda: emit("rs-01", "power.off", why="fence"))
-    context.clock.soon(5.0, context.cluster.holdings["rs-02"].append, "mount /srv/www")
-    red(assertions.runs_nowhere, context, "web", "30", match="rs-02 holds one")
+    context.clock.soon(5.0, hold, "rs-02", "mount /srv/www")
+    red(assertions.runs_nowhere, context, "web", "30", match="rs-02 holds the mount")
 
 
 def test_a_director_must_still_answer_when_the_fault_has_shown(tmp_path):
     with make_cluster(load_topology("lvs-keepalived"), tmp_path) as cluster:
         context, record = make_context(cluster, tmp_path, "web"), cluster.log.record
         record("guest", "lb1", "address", {"ip": "192.168.70.200", "present": True})
-        context.moments.mark_fault()
+        acted(context)
         record(
             "fault",
             None,
@@ -266,7 +265,7 @@ def test_a_director_must_still_answer_when_the_fault_has_shown(tmp_path):
         record("fault", None, "fault.injected", {"id": 1})
         start_s = context.clock.now()
         with context.clock.every(0.05, lambda: reply(context, "www1" if context.clock.now() < start_s + 2.5 else None)):
-            red(directors.machine_answers, context, A, "web", "10", match="by way of lb1: not within")
+            red(directors.machine_answers, context, A, "web", "10", match="by lb1: not within")
 
 
 @pytest.mark.parametrize("has_later_action", [False, True])
@@ -274,9 +273,10 @@ def test_a_limit_on_the_downtime_holds_until_the_next_action(cut, has_later_acti
     with workload(cut, reads_fail=lambda t: 1 < t < 2 or 40 < t < 43):
         green(assertions.outage_at_most, cut, "web", "2")
         if has_later_action:
-            cut.moments.mark_fault()
+            cut.run.log.record("fault", None, "fault.begin", {"id": 2, "fault": "clock-step"})
         cut.clock.sleep(50)
-        assert ("at most 2 s were allowed" in str(cut._repeat_downtime_checks())) is not has_later_action
+    steps = check_steps(History(cut.run.log.events(), cut.cluster.topology))
+    assert ("at most 2 s were allowed" in steps.reason) is not has_later_action
 
 
 def test_a_node_that_never_took_a_write_has_not_taken_over(cut):
@@ -289,15 +289,15 @@ def test_a_node_that_never_took_a_write_has_not_taken_over(cut):
         reply(cut, None if is_on_standby else "rs-01", "append")
 
     with cut.clock.every(0.05, request):
-        red(assertions.relocates, cut, "web", B, "9", match="by rs-02, with steady reads and writes: not within 9 s")
+        red(assertions.relocates, cut, "web", B, "9", match="without steady reads")
 
 
 def test_a_later_action_gives_failing_writes_no_more_time(cut):
     cut.clock.sleep(0.1)
     with workload(cut, writes_fail=lambda t: 0.2 < t < 8):
         cut.clock.sleep(12)
-        cut.moments.mark_fault()
-        red(assertions.relocates, cut, "web", B, "5", match="steady reads and writes: not within 5 s")
+        acted(cut)
+        red(assertions.relocates, cut, "web", B, "5", match="but after 8.1 s")
         green(assertions.relocates, cut, "web", B, "9")
 
 
@@ -306,6 +306,6 @@ def test_sparse_probes_are_watched_for_longer(tmp_path):
     topology = load_with_overrides("web-iscsi", (), {"probe_interval": "100ms"}, "the test")
     with make_cluster(topology, tmp_path) as cluster:
         context, senders = make_context(cluster, tmp_path, "web"), cycle([*["rs-02"] * 8, None])
-        context.moments.mark_fault()
+        acted(context)
         with context.clock.every(0.1, lambda: reply(context, next(senders))):
-            red(assertions.relocates, context, "web", B, "5", match="steady reads and writes: not within 5 s")
+            red(assertions.relocates, context, "web", B, "5", match="without steady reads")

@@ -1,4 +1,4 @@
-"""The steps that assert whether a node was fenced."""
+"""The steps that assert whether was fenced."""
 
 from __future__ import annotations
 
@@ -6,32 +6,28 @@ import pytest
 
 from fenceline import Scenario, events
 from fenceline.model.event import DECISION_SOURCE
+from fenceline.scenario.windows import Change
 from fenceline.steps import actions, assertions
-from tests.steps.colours import SOON, A, B, fault_was, green, red
+from tests.steps.colours import SOON, A, B, acted, fault_was, green, red
 
 
 def test_fencing_before_the_heal_counts(context, emit):
     """After a heartbeat cut of 3 s, "nobody is fenced" must also cover the time before the heal."""
-    context.moments.mark_step_start("when")
+    acted(context)
     emit("rs-01", "power.off", why="fence")
-    context.moments.mark_fault()  # healed by the same step
-    context.moments.mark_step_start("when")
-    context.moments.mark_fault()
-    context.moments.mark_step_start("then")
-    red(assertions.nobody_fenced, context, match="a node was fenced")
-    red(assertions.nobody_fenced_for, context, SOON, match="a node was fenced")
+    acted(context, Change.HEAL)
+    acted(context)
+    red(assertions.nobody_fenced, context, match="was fenced")
+    red(assertions.nobody_fenced_for, context, SOON, match="was fenced")
     red(assertions.is_not_fenced, context, A, SOON, match="rs-01 was fenced")
-    context.moments.mark_step_start("when")
-    context.moments.mark_fault()
-    context.moments.mark_step_start("then")
+    acted(context)
     green(assertions.nobody_fenced, context)
 
 
 def test_fencing_during_a_brief_cut_is_in_time(context, emit):
-    context.moments.mark_step_start("when")
+    acted(context)
     emit("rs-01", "power.off", why="fence")
-    context.moments.mark_fault()
-    context.moments.mark_step_start("then")
+    acted(context, Change.HEAL)
     green(assertions.is_fenced, context, A, SOON)
     red(assertions.is_fenced, context, B, SOON)
     green(assertions.somebody_fenced, context, SOON)
@@ -41,17 +37,16 @@ def test_somebody_is_fenced(context):
     red(assertions.somebody_fenced, context, SOON, match="somebody fenced")
 
 
-def test_fencing_awaited_by_a_when_step_is_allowed(context, emit):
-    context.moments.mark_step_start("when")
+def test_a_fencing_that_a_when_step_awaited_counts_too(context, emit):
+    acted(context)
     emit("rs-01", "power.off", why="fence")
-    context.moments.mark_awaited_fencing()
-    context.moments.mark_fault()
-    context.moments.mark_step_start("then")
-    green(assertions.nobody_fenced, context)
+    actions.somebody_is_fenced(context, SOON)
+    acted(context)
+    red(assertions.nobody_fenced, context)
 
 
 def test_is_fenced(context, emit):
-    red(assertions.is_fenced, context, A, SOON, match="rs-01 fenced: not within 0.2 s of the fault")
+    red(assertions.is_fenced, context, A, SOON, match="rs-01 fenced: not within 0.2 s of")
     emit("rs-02", "power.off", why="fence")
     red(assertions.is_fenced, context, A, "0.1", match="not within")
     emit("rs-01", "power.off", why="crash")
@@ -91,15 +86,15 @@ def test_node_without_power_is_fenced_when_the_cluster_reports_success(context, 
     emit("rs-02", "fenced", target="rs-01")
     red(assertions.is_fenced, context, A, SOON)  # it is on
     emit("rs-01", "power.off", 0.1, why="power_off")
-    context.moments.mark_fault()
+    acted(context)
     emit("rs-02", "fenced", target="rs-01")
     green(assertions.is_fenced, context, A, "5")
-    red(assertions.nobody_fenced, context, match="a node was fenced")
+    red(assertions.nobody_fenced, context, match="was fenced")
 
 
 def test_the_reports_of_an_awaited_fencing_are_no_second_one(context, emit):
     emit("rs-01", "power.off", 1, why="fence")
-    context.moments.mark_fault()
+    acted(context)
     emit("rs-01", "bmc.done", action="off", ok=True)
     emit("rs-02", "fenced", target="rs-01")
     green(assertions.nobody_fenced, context)
@@ -108,7 +103,7 @@ def test_the_reports_of_an_awaited_fencing_are_no_second_one(context, emit):
 def test_a_second_round_within_one_step_needs_a_second_fencing(context, emit):
     scenario = Scenario(context)
     context.steps.begin("when", "it is done twice")
-    context.moments.mark_fault()
+    acted(context)
     emit("rs-01", "power.off", why="fence")
     scenario.expect_fenced(within_s=1)
     context.clock.sleep(1)
@@ -124,14 +119,14 @@ def test_a_fencing_before_the_fault_does_not_count(context, emit):
 def test_late_fencing_is_reported_as_late(context, emit):
     fault_was(context, 10)
     emit("rs-01", "power.off", why="fence")
-    red(assertions.is_fenced, context, A, "5", match=r"too late, after 10.0 s; 5 s were allowed")
+    red(assertions.is_fenced, context, A, "5", match=r"not within 5 s of .*, but after 10.0 s")
 
 
 def test_the_deadline_is_counted_from_the_fault(context, emit):
     fault_was(context, 10)
     started_at = context.clock.now()
     red(assertions.is_fenced, context, A, "5", match="not within 5 s")
-    assert context.clock.now() - started_at < 0.1
+    assert context.clock.now() - started_at < 1
 
 
 def test_event_during_the_wait_counts(context, emit):
@@ -156,8 +151,8 @@ def test_nobody_fenced(context, emit):
     green(assertions.nobody_fenced, context)
     green(assertions.nobody_fenced_for, context, "0.1")
     emit("rs-02", "power.off", why="fence")
-    red(assertions.nobody_fenced, context, match="a node was fenced.*rs-02 power.off")
-    red(assertions.nobody_fenced_for, context, "0.1", match="a node was fenced")
+    red(assertions.nobody_fenced, context, match="rs-02 was fenced")
+    red(assertions.nobody_fenced_for, context, "0.1", match="was fenced")
 
 
 def test_nobody_fenced_for_waits(context, emit):
@@ -178,24 +173,22 @@ def test_a_device_that_missed_an_attached_node_has_not_fenced_it(context, emit, 
 def test_nobody_is_fenced_waits_for_a_scheduled_step_that_is_due(context, emit):
     context.anchors.after("the standby boots", 20, lambda: emit("rs-01", "power.off", why="fence"), "a late step")
     emit("rs-02", "agent.start")
-    red(assertions.nobody_fenced, context, match="a node was fenced")
+    red(assertions.nobody_fenced, context, match="was fenced")
 
 
 def test_a_scheduled_healing_hides_no_earlier_fencing(context, emit):
-    context.moments.mark_step_start("when")
     context.anchors.after("the active node has been fenced", 5, lambda: actions.all_healed(context), "a late step")
-    context.moments.mark_step_start("then")
     emit("rs-01", "power.off", why="fence")
     context.anchors.wait(10)
     red(assertions.nobody_fenced, context)
 
 
 def test_a_fencing_during_a_timed_cut_counts_from_the_cut(context, emit):
-    context.moments.mark_step_start("when")
+    acted(context)
     context.clock.sleep(20)
     emit("rs-01", "power.off", why="fence")
     context.clock.sleep(10)
-    context.moments.mark_fault()  # the healing
+    acted(context, Change.HEAL)
     red(assertions.is_fenced, context, A, "5", match="not within 5 s")
     green(assertions.is_fenced, context, A, "25")
     red(lambda: Scenario(context).expect_event(events.PoweredOff, within_s=5), match="not within 5 s")

@@ -4,14 +4,18 @@ from __future__ import annotations
 
 import pytest
 
-from fenceline.core.errors import Undecided
+from fenceline.core.errors import FaultError, Undecided
 from fenceline.judge.registry import INVARIANTS
 from fenceline.stacks.keepalived.model import Keepalived
 from fenceline.steps import assertions
 from tests.judge import logs, register_logs
 from tests.judge.invariants.placement_helpers import apart as placement_apart
-from tests.steps.colours import SOON, green, invariant_holds, red
+from tests.steps.colours import SOON, fault_was, green, interim, invariant_holds, red
 from tests.steps.invariants_helpers import BROKEN, steady_log
+
+
+def fault_at(context, ns: int) -> None:
+    fault_was(context, (context.clock.now_ns() - ns) / 1e9)
 
 
 def doubtful_mount() -> logs.Log:
@@ -65,6 +69,7 @@ def test_step_waits_for_a_pending_decision(judged):
     context = judged(log.vip(20, logs.B))
     with pytest.raises(Undecided, match=r"single VIP owner: .*may have been configured"):
         invariant_holds("single VIP owner")(context)
+    context = judged(log)
     released = logs.Log(log.topology).vip(20.1, logs.A, False).events[-1]
     context.clock.soon(0.3, context.cluster.log.emit, released)
     green(invariant_holds("single VIP owner"), context)
@@ -73,7 +78,7 @@ def test_step_waits_for_a_pending_decision(judged):
 def test_invariant_violated(judged):
     def broken_after(seconds: float, log: logs.Log):
         context = judged(log)
-        context.moments.last_fault_ns = context.judge.check("single mount").at_ns - int(seconds * 1e9)
+        fault_at(context, interim(context, "single mount").at_ns - int(seconds * 1e9))
         return context
 
     make_violation = BROKEN["single mount"][0]
@@ -99,21 +104,20 @@ def test_invariant_violated(judged):
         broken_after(0.3, make_violation()),
         "single mount",
         SOON,
-        match=r"came too late, after 0\.3 s; 0\.2 s were allowed",
+        match=r"not within 0.2 s .*, but after 0.3 s",
     )
-    red(
-        assertions.invariant_violated, judged(logs.green()), "eternal peace", SOON, match="no invariant 'eternal peace'"
-    )
+    with pytest.raises(FaultError, match="no invariant 'eternal peace'"):
+        assertions.invariant_violated(judged(logs.green()), "eternal peace", SOON)
 
 
 def test_a_violation_of_an_earlier_round_does_not_show_another(judged):
     log = BROKEN["single mount"][0]().add(25, "fault", None, "fault.healed", id=1)
     log.add(26, "fault", None, "fault.begin", id=2, fault="clock-step", targets=[], params={})
     context = judged(log)
-    context.moments.last_fault_ns = logs.ns(26)
+    fault_at(context, logs.ns(26))
     with pytest.raises(Undecided, match="violated under earlier faults"):
         assertions.invariant_violated(context, "single mount", SOON)
-    context.moments.last_fault_ns = logs.ns(19.9)  # the same When steps have caused it
+    fault_at(context, logs.ns(19.9))  # the same When steps have caused it
     green(assertions.invariant_violated, context, "single mount", SOON)
 
 

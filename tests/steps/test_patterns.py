@@ -230,11 +230,10 @@ def test_unmet_wait_is_not_a_cluster_failure(context):
 
 
 def test_heal_all_heals_or_names_the_failures(context):
-    context.moments.last_fault_ns = 0
     context.faults.inject("standby", node="rs-01")
     began = context.clock.now_ns()
     actions.all_healed(context)
-    assert context.cluster.faults.active == [] and context.moments.last_fault_ns > began
+    assert context.cluster.faults.active == [] and context.windows.last_action.start_ns > began
     context.faults.inject("network-cut", node="rs-01", networks=("storage",))
     context.cluster.machines["rs-01"].stuck = "link"
     with pytest.raises(ClusterError, match="could not be healed: network-cut: the cables of rs-01 in storage"):
@@ -283,10 +282,9 @@ def test_one_component_is_started_where_all_were_stopped(context):
 
 
 def test_deadlines_start_before_the_injection(context):
-    context.moments.last_fault_ns = 0
     began = context.clock.now_ns()
     active = context.faults.inject("standby", node="rs-01")
-    assert began <= context.moments.last_fault_ns <= active.begun_ns
+    assert began <= context.windows.last_action.start_ns <= active.begun_ns
 
 
 # -- Given ---------------------------------------------------------------------------------------------------------

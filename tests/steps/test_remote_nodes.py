@@ -7,7 +7,7 @@ from fenceline.model.load import load_topology
 from fenceline.stacks.state import ResourceState
 from fenceline.steps import remote_nodes
 from tests.fakes import make_cluster, make_context
-from tests.steps.colours import green, red
+from tests.steps.colours import acted, fault_was, green, red
 
 
 @pytest.fixture
@@ -27,17 +27,16 @@ def hold(context, *nodes):
 def test_connection_held_by_another_member(context):
     remote_nodes.holder_into_standby(context, "node remote1")
     assert context.cluster.stack.calls == ["standby node1 True"]
-    red(remote_nodes.held_by_another, context, "node remote1", "0.2", match="a member other than node1 to hold")
+    red(remote_nodes.held_by_another, context, "node remote1", "0.2", match="another member than node1")
     hold(context)
     red(remote_nodes.held_by_another, context, "node remote1", "0.2")
     hold(context, "node2")
-    context.moments.last_fault_ns = context.run.log.record("test", None, "x", {}).t_ns
     green(remote_nodes.held_by_another, context, "node remote1", "5")
 
 
 def test_a_connection_that_has_not_moved_is_not_held_by_another_member(context):
     context.state()
-    context.moments.mark_fault()
+    acted(context)
     red(remote_nodes.held_by_another, context, "node remote1", "0.2", match="node1 holds it")
 
 
@@ -77,7 +76,7 @@ def test_a_cluster_without_a_dc(context):
 def test_a_member_in_standby_does_not_count_as_the_new_holder(context):
     context.faults.inject("standby", node="node2")
     context.state()
-    context.moments.mark_fault()
+    fault_was(context, 0)
     context.clock.sleep(0.01)
     hold(context, "node2")
     red(remote_nodes.held_by_another, context, "node remote1", "0.2", match="node2 holds it")

@@ -1,16 +1,15 @@
-"""Runs commands on the nodes, and polls conditions that no event announces."""
+"""Runs commands on the nodes."""
 
 from __future__ import annotations
 
 import textwrap
-from collections.abc import Callable
 
-from fenceline.core.errors import ClusterError, FencelineError, Undecided
+from fenceline.core.errors import ClusterError
 from fenceline.guest.ssh import Result
 from fenceline.model.event import CommandRun
 from fenceline.scenario.context import ScenarioContext
 from fenceline.scenario.manual_actions import manual_action
-from fenceline.scenario.timed_assertions import DeadlineMissed, TimedAssertions
+from fenceline.scenario.windows import Change
 
 _COMMAND_TIMEOUT_S = 120.0
 
@@ -31,41 +30,13 @@ def outcome_text(result: Result) -> str:
     return f"it exited with status {result.status} and printed {f'`{output}`' if output else 'nothing'}"
 
 
-def expect_no_problem(since: TimedAssertions, within_s: float | None, what: str, problem: Callable[[], str]) -> None:
-    """Assert that ``problem`` returns "" now, or ``within_s`` of the start of ``since``.
-
-    Raises:
-        Undecided: If there is no deadline and the node could not be asked.
-    """
-    last = ""
-
-    def holds() -> bool:
-        nonlocal last
-        try:
-            last = problem()
-        except FencelineError as error:
-            last = error.message
-            raise
-        return not last
-
-    try:
-        if within_s is not None:
-            since.expect_condition(holds, within_s, what)
-        elif not holds():
-            raise DeadlineMissed(f"expected {what}")
-    except DeadlineMissed as error:
-        raise DeadlineMissed(f"{error}: {last}") from None
-    except Undecided:
-        raise
-    except FencelineError as error:
-        raise Undecided(f"{what}: {error.message}") from None
-
-
 def run_as_administrator(context: ScenarioContext, command: str, node: str) -> Result:
     """Run a command as a manual action. If it fails, the scenario did not do what it says, and is INVALID."""
     name = context.node(node)
-    context.moments.mark_fault()
-    with manual_action(context.run.log, context.cluster.topology, name, command):
+    with (
+        context.windows.acting(Change.COMMAND),
+        manual_action(context.run.log, context.cluster.topology, name, command),
+    ):
         result = query(context, name, command)
     if result.status:
         raise context.precondition_error(f"`{command}` on {name}", f"`{command}` on {name}: {outcome_text(result)}")

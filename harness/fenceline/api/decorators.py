@@ -27,6 +27,8 @@ def _decorator(
         def step(context: ScenarioContext, **arguments: Any) -> None:
             __tracebackhide__ = True
             function(Scenario(context), **arguments)
+            if keyword == "then":
+                context.windows.close_group()
 
         vars(step).update(needs=needs, harm=harm)
         step_decorator(keyword, phrase(text), stacklevel=3)(step)

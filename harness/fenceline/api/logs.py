@@ -21,15 +21,20 @@ def all_lines(context: ScenarioContext) -> list[LoggedLine]:
     return events_of(LoggedLine, context.run.log.node_logs.lines.events())
 
 
-def matching_line(context: ScenarioContext, node: str | None, pattern: str) -> LoggedLine | None:
-    """Return the first line since the cluster was ready that matches ``pattern``, with or without its level."""
+def matching_line(
+    context: ScenarioContext, node: str | None, pattern: str, since_ns: int | None = None
+) -> LoggedLine | None:
+    """Return the first line that matches ``pattern``, with or without its level.
+
+    Lines count from ``since_ns``, or else from when the cluster was ready.
+    """
     log, regex = context.run.log, re.compile(pattern)
     assert log.node_logs is not None  # the run has begun
-    ready_ns = next(event.t_ns for event in log.events() if isinstance(event, Ready))
+    since_ns = since_ns or next(event.t_ns for event in log.events() if isinstance(event, Ready))
     lines = events_of(LoggedLine, log.node_logs.lines.events()) + (
         log.node_logs.drop_notes() if pattern == _DROPPED else []
     )
-    recent = (line for line in lines if node in (None, line.node) and line.t_ns >= ready_ns)
+    recent = (line for line in lines if node in (None, line.node) and line.t_ns >= since_ns)
     return next((line for line in recent if any(map(regex.search, _forms(line)))), None)
 
 

@@ -2,27 +2,32 @@
 
 from __future__ import annotations
 
+import contextlib
 import functools
+import inspect
 import math
 from collections.abc import Callable, Iterable
 from typing import Any, Concatenate, Literal, ParamSpec, TypeVar, cast
 
 import allure
 
-from fenceline.api import commands, fencing, interruptions, ownership
-from fenceline.api import service as service_checks
-from fenceline.api.invariants import assert_invariant
-from fenceline.api.logs import all_lines
+from fenceline.api import commands
+from fenceline.api.logs import all_lines, matching_line, require_all_lines, wait_for_lines
 from fenceline.api.step_patterns import check_arguments
 from fenceline.chaos.schedule import is_node_phrase, resolve_roles
-from fenceline.core.errors import ClusterError, FaultError, FencelineError
+from fenceline.core.errors import ClusterError, FaultError, FencelineError, Undecided
 from fenceline.faults import FAULTS
 from fenceline.faults.parameters import parse_parameters
 from fenceline.guest.ssh import Result
+from fenceline.judge.expectations.predicates import PREDICATES, Mode
 from fenceline.judge.registry import INVARIANTS
+from fenceline.judge.timeline.history import History
+from fenceline.judge.timeline.incidents import incidents
+from fenceline.judge.timeline.resources import ownership_keys, serves_clients
+from fenceline.machines.protocol import Power
 from fenceline.model.event import Declaration, E, Event, LoggedLine, events_of
-from fenceline.model.verdict import Harm
 from fenceline.scenario.context import ScenarioContext
+from fenceline.scenario.expecting import Sampler, Watcher, wait_for_requests
 from fenceline.scenario.feature_checks import is_fenceline_step, step_definitions
 from fenceline.scenario.step_requirements import argument_checker, detected_harm, matches, required_capabilities
 from fenceline.stacks.capabilities import missing_capabilities_reason
@@ -33,7 +38,7 @@ _KINDS = ("given", "when", "then")
 
 
 def _step(
-    kind: Literal["given", "when", "then", ""], harm: Harm | None = None, needs: tuple[str, ...] = ()
+    kind: Literal["given", "when", "then", ""],
 ) -> Callable[[Callable[Concatenate[Scenario, P], T]], Callable[Concatenate[Scenario, P], T]]:
     """Make a test's call of a method a step of its run. Without a ``kind``, it is of that of the step before."""
 
@@ -41,16 +46,17 @@ def _step(
         @functools.wraps(method)
         def call(self: Scenario, /, *args: P.args, **kwargs: P.kwargs) -> T:
             __tracebackhide__ = True
-            if not self._records_steps or self._context.steps.is_running:
-                with self._context.steps.within_step(kind):
-                    return method(self, *args, **kwargs)
-            context = self._started()
-            text = _call_text(method.__name__, args, kwargs)
-            with allure.step(text), context.steps.running(kind, text, harm):
+            with contextlib.ExitStack() as step:
+                if not self._records_steps or self._context.steps.is_running:
+                    step.enter_context(self._context.steps.within_step())
+                else:
+                    context, text = self._started(), _call_text(method.__name__, args, kwargs)
+                    step.enter_context(allure.step(text))
+                    step.enter_context(context.steps.running(kind, text))
+                if kind == "then":
+                    step.callback(self._context.windows.close_group)
                 if any(isinstance(value, float) and math.isnan(value) for value in (*args, *kwargs.values())):
                     raise FaultError("NaN is no limit: nothing exceeds it")
-                service = kwargs.get("service") or context.service
-                _require(context, (capability.format(service=service) for capability in needs))
                 return method(self, *args, **kwargs)
 
         return call
@@ -74,15 +80,16 @@ def _require(context: ScenarioContext, capabilities: Iterable[str]) -> None:
 class Scenario:
     """One test's healthy cluster. A test gets it from the fixture `fenceline`.
 
-    Each call that acts or expects is a step in the run's reports. An expectation that is not met raises
-    `AssertionError`, and makes the verdict FAIL even if the test catches that. After the test, the faults are healed
-    and all invariants are checked.
+    Each call that acts or expects is a step in the run's reports. An expectation is recorded in the event log, and the
+    judge decides it when the run has ended. If it has failed already, the call raises `AssertionError`, and the verdict
+    is FAIL even if the test catches that. After the test, the faults are healed and all invariants are checked.
 
     A `node` is a node's name or a role, such as "the active node", "the standby" or "the DC". A role means the node
     that had it at the start, except for "the node that serves now". `service` defaults to that of the test.
 
-    Times are seconds on the cluster's clock. `within_s` counts from the last `inject`, `heal` or `run`. Where it is
-    `None`, a failover or a fencing gets the service's budget, and a state is checked when the cluster has reacted.
+    Times are seconds on the cluster's clock. `within_s` counts from the first `inject`, `heal` or `run` since the
+    previous expectation, but `run` alone starts no new window. `counting_from` names another call. Where `within_s` is
+    `None`, a failover or a fencing gets the service's budget, and a state is checked when the cluster has settled.
     """
 
     def __init__(self, context: ScenarioContext, bring_up: Callable[[], None] | None = None) -> None:
@@ -191,73 +198,117 @@ class Scenario:
 
     # -- expectations --
 
-    @_step("then", Harm.NO_FENCING, ("fencing",))
+    def counting_from(self, words: str) -> contextlib.AbstractContextManager[None]:
+        """Return a `with` block whose expectations count from the last step or call that contains `words`."""
+        return self._started().counting_from(words)
+
+    @_step("then")
+    def expect(
+        self, predicate: str, *, within_s: float | None = None, for_s: float | None = None, **arguments: Any
+    ) -> None:
+        """Expect one of the [predicates](#predicates). The methods below are shorthands for the common ones.
+
+        A predicate that must come true takes `within_s`. One that must always or never be true takes `for_s`, which
+        closes its window that long from now, so that something else may be expected next.
+        """
+        context, definition = self._context, PREDICATES.get(predicate)
+        if definition is None or "what" in (parameters := inspect.signature(definition.observe).parameters):
+            raise FaultError(f"there is no predicate {predicate!r}; see the reference of the Python API")
+        seconds, misplaced = (within_s, for_s) if definition.mode is Mode.EVENTUALLY else (for_s, within_s)
+        if misplaced is not None:
+            raise FaultError(f"{predicate!r} takes {'within_s' if for_s is not None else 'for_s'}")
+        if "service" in parameters:
+            arguments["service"] = self._service(arguments.get("service"))
+        if arguments.get("node"):
+            arguments["node"] = self.node(arguments["node"])
+        invariant = arguments.get("invariant")
+        check_arguments(context, {"invariant": invariant} if invariant else {})
+        if self._records_steps:  # the needs of a step were checked at collection
+            _require(context, (capability.format(**arguments) for capability in definition.needs))
+        look = context.record_state if invariant and INVARIANTS[invariant].needs_status else None
+        Watcher(
+            context, predicate, seconds, arguments, context.cluster.problems if predicate == "recovered" else look
+        ).run()
+
+    @_step("then")
     def expect_fenced(self, node: str | None = None, *, within_s: float | None = None) -> None:
         """Expect that `node`, or else any node, is fenced."""
-        fencing.expect_fenced(self._context, node and self.node(node), self._budget_s(within_s))
+        self.expect("fenced", node=node, within_s=self._budget_s(within_s))
 
-    @_step("then", Harm.INTERRUPTION)
+    @_step("then")
     def expect_not_fenced(self, node: str | None = None, *, for_s: float | None = None) -> None:
-        """Expect that the last actions get no node fenced, or at least not `node`.
+        """Expect that the last actions get no node fenced, or at least not `node`."""
+        self.expect("not fenced", node=node, for_s=for_s)
 
-        With `for_s`, expect that only until `for_s` from now, so that a later fencing may be expected next.
-        """
-        fencing.expect_not_fenced(self._context, node and self.node(node), for_s)
-
-    @_step("then", Harm.DOWNTIME)
+    @_step("then")
     def expect_failover(
         self, node: str | None = None, *, within_s: float | None = None, service: str | None = None
     ) -> None:
         """Expect that another node than before the last actions, `node` if given, serves steadily."""
-        service_checks.fails_over(
-            self._context, self._service(service), node and self._phrase(node), self._budget_s(within_s, service)
-        )
+        self.expect("fails over", service=service, node=node, within_s=self._budget_s(within_s, service))
 
-    @_step("then", Harm.DOWNTIME, ("failover {service}",))
+    @_step("then")
     def expect_relocation(self, node: str, *, within_s: float | None = None, service: str | None = None) -> None:
         """Expect that `node` takes the service over. If it was serving, the service must leave it and come back."""
-        service_checks.relocates(
-            self._context, self._service(service), self._phrase(node), self._budget_s(within_s, service)
-        )
+        self.expect("relocates", service=service, node=node, within_s=self._budget_s(within_s, service))
 
-    @_step("then", Harm.DOWNTIME)
+    @_step("then")
     def expect_answers(self, *, within_s: float | None = None, service: str | None = None) -> None:
         """Expect that any outage is over, wherever the service then runs."""
-        service_checks.answers(self._context, self._service(service), self._budget_s(within_s, service))
+        self.expect("answers", service=service, within_s=self._budget_s(within_s, service))
 
-    @_step("then", Harm.INTERRUPTION)
+    @_step("then")
     def expect_uninterrupted(self, *, service: str | None = None) -> None:
         """Expect that the last actions have not stopped, restarted, moved or stalled the service."""
-        interruptions.not_interrupted(self._context, self._service(service))
+        self.expect("uninterrupted", service=service)
 
-    @_step("then", Harm.DOWNTIME)
+    @_step("then")
     def expect_downtime(self, at_most_s: float, *, service: str | None = None) -> None:
         """Expect that no incident so far has a longer failover time."""
-        service_checks.outage_at_most(self._context, self._service(service), at_most_s)
+        self.expect("downtime at most", service=service, limit_s=at_most_s)
 
     @_step("then")
     def downtime_s(self, *, service: str | None = None) -> float:
-        """Wait until the service is back, and return its longest failover time so far.
+        """Wait until the run has settled, and return the service's longest failover time so far.
 
-        That is 0 without an outage, and infinite if the service is still down when its budget is used up.
-        The wait takes seconds, so put expectations with a short `within_s` first.
+        That is 0 without an outage, and infinite if the service is still down then.
         """
-        worst = self._context.judge.worst_incident(self._service(service), self._budget_s(None, service))
-        is_down = any(incident.end_ns is None for incident in self._context.judge.incidents(self._service(service)))
-        return math.inf if is_down else worst.seconds if worst else 0.0
+        context, name = self._context, self._service(service)
+        if not serves_clients(context.cluster.topology.services[name]):
+            raise Undecided(f"no client can probe {name}, so its downtime is unknown: give it a port or a probe")
+        context.settle()
+        wait_for_requests(context, name)
+        so_far = incidents(History(context.run.log.complete_events(), context.cluster.topology), name)
+        return max((math.inf if incident.end_ns is None else incident.seconds for incident in so_far), default=0.0)
 
-    @_step("then", Harm.DOWNTIME)
+    @_step("then")
     def expect_running(self, node: str, *, within_s: float | None = None, service: str | None = None) -> None:
         """Expect that the cluster runs the service on `node`, and that it answers."""
-        ownership.runs_on(self._context, self._service(service), self._phrase(node), within_s)
+        cluster, name, service = self._context.cluster, self.node(node), self._service(service)
+        is_exclusive = cluster.topology.services[service].active == "one"
+        resources = {f"{kind} {value}" for kind, value in ownership_keys(cluster.topology, service)}
+
+        def problem() -> str:
+            powered = (
+                each for each in cluster.topology.service_nodes if cluster.machine(each).power() is not Power.OFF
+            )
+            holders = [each for each in powered if resources.intersection(cluster.agents.holdings_of(each))]
+            if resources and (name not in holders or (holders != [name] and is_exclusive)):
+                return f"its resources are on {' and '.join(holders) or 'no node'}"
+            if not cluster.is_running(name) or name not in cluster.state().owners(service):
+                return f"the cluster does not run all of it on {name}"
+            is_probed = service in cluster.client.services
+            return "it does not answer" if is_probed and not cluster.services.is_answering(service) else ""
+
+        self.expect_state(problem, f"{service} running on {name}", within_s=within_s)
 
     @_step("then")
     def expect_vip(
         self, node: str, *, present: bool = True, within_s: float | None = None, service: str | None = None
     ) -> None:
         """Expect that only `node` has the service's addresses, or that it has none of them."""
-        expect = ownership.expect_holder if present else ownership.expect_no_holder
-        expect(self._context, self._phrase(node), ownership.vips_of(self._context, self._service(service)), within_s)
+        predicate = "holds" if present else "does not hold"
+        self.expect(predicate, service=service, kind="address", node=node, within_s=within_s)
 
     @_step("then")
     def expect_mount(
@@ -270,47 +321,86 @@ class Scenario:
         service: str | None = None,
     ) -> None:
         """Expect that `node` has the service's file systems mounted, alone if `exclusive`, or that it has none."""
-        mounts = ownership.mounts_of(self._context, self._service(service))
         if present:
-            ownership.expect_holder(self._context, self._phrase(node), mounts, within_s, exclusive)
+            self.expect("holds", service=service, kind="mount", node=node, exclusive=exclusive, within_s=within_s)
         else:
-            ownership.expect_no_holder(self._context, self._phrase(node), mounts, within_s)
+            self.expect("does not hold", service=service, kind="mount", node=node, within_s=within_s)
 
-    @_step("then", needs=("quorum",))
+    @_step("then")
     def expect_quorum(self, node: str | None = None, *, present: bool = True, within_s: float | None = None) -> None:
         """Expect that `node`, or else some member, has quorum. With `present=False`, expect the opposite."""
-        ownership.expect_quorum(self._context, node and self.node(node), present, within_s)
+        self.expect("quorum", node=node, present=present, within_s=within_s)
 
-    @_step("then", Harm.NO_RECOVERY)
+    @_step("then")
     def expect_recovery(self, *, within_s: float) -> None:
         """Expect that all members are online, and that all services run and answer."""
-        ownership.expect_recovery(self._context, within_s)
+        self.expect("recovered", within_s=within_s)
 
     @_step("then")
     def expect_invariant(self, name: str) -> None:
         """Expect that an invariant holds so far. If there was nothing for it to check, the run is UNKNOWN."""
         check_arguments(self._context, {"invariant": name})
         _require(self._context, INVARIANTS[name].needs)
-        assert_invariant(self._context, name, may_be_vacuous=INVARIANTS[name].may_be_vacuous)
+        self.expect("invariant holds", invariant=name)
 
     @_step("then")
     def expect_event(self, cls: type[E], where: Callable[[E], bool] = bool, *, within_s: float) -> E:
-        """Expect an event of a class from `fenceline.events` for which `where` is true, and return it.
-
-        Events count from the start of the last action.
-        """
-
-        def is_wanted(event: Event) -> bool:
-            return isinstance(event, cls) and where(event)
-
+        """Expect an event of a class from `fenceline.events` for which `where` is true, and return it."""
         if cls is LoggedLine:
-            raise FaultError("to wait for a line, use step('Then a log contains \"TEXT\" within N seconds')")
-        return cast(E, self._context.expect_event_since_last_action(is_wanted, within_s, f"the event {cls.__name__}"))
+            raise FaultError("to wait for a line, use expect_log_line")
+        log, earliest_ns = self._context.run.log, self._context.windows.current().earliest_ns
+
+        def wanted() -> E | None:
+            return next(
+                (each for each in events_of(cls, log.events()) if each.t_ns >= earliest_ns and where(each)), None
+            )
+
+        self._expect_samples("condition", lambda: wanted() or "there was none", f"the event {cls.__name__}", within_s)
+        return cast(E, wanted())
+
+    @_step("then")
+    def expect_log_line(
+        self, pattern: str, node: str | None = None, *, present: bool = True, within_s: float | None = None
+    ) -> None:
+        """Expect a line that matches the regular expression `pattern` in the logs of `node`, or of any node.
+
+        Lines count from the start of the window if there is a deadline, and else from when the cluster was ready.
+        With `present=False` there must be no such line.
+        """
+        context, name = self._context, node and self.node(node)
+        if within_s is not None and not present:
+            raise FaultError("a line that must not appear has no deadline: remove within_s")
+        earliest_ns = None if within_s is None else context.windows.current().earliest_ns
+
+        def look() -> str | Event:
+            silent = wait_for_lines(context, name) if within_s is None else []
+            if line := matching_line(context, name, pattern, earliest_ns):
+                return line if present else f"{line.node} logged: {line.source}: {line.line}"
+            require_all_lines(context, name, silent)
+            return "there is none" if present else ""
+
+        what = f'{"a" if present else "no"} line with "{pattern}" in the log of {name or "any node"}'
+        self._expect_samples("condition" if present else "state", look, what, within_s)
 
     @_step("then")
     def expect_condition(self, condition: Callable[[], bool], what: str, *, within_s: float) -> None:
-        """Poll `condition` until it is true. `what` completes "waited for ..." in the report."""
-        self._context.since_fault.expect_condition(condition, within_s, what)
+        """Poll `condition` until it is true. `what` names it in the report."""
+        self._expect_samples("condition", lambda: "" if condition() else "it was false", what, within_s)
+
+    @_step("then")
+    def expect_state(
+        self, problem: Callable[[], str], what: str, *, within_s: float | None = None, lasting: bool = True
+    ) -> None:
+        """Poll `problem`, which says what is wrong, until it returns "". `what` names the state in the report.
+
+        A `lasting` state must still hold when the cluster has settled, because right after a fault every node still
+        reports its earlier state.
+        """
+        self._expect_samples("state" if lasting or within_s is None else "condition", problem, what, within_s)
+
+    def _expect_samples(self, kind: str, sampler: Sampler, what: str, within_s: float | None) -> None:
+        __tracebackhide__ = True
+        Watcher(self._context, f"sampled {kind}", within_s, {"what": what}).sampling(sampler).run()
 
     # -- what a cluster with a known defect is meant to do --
 

@@ -35,6 +35,7 @@ from fenceline.faults.requirements import local_environment, unmet_requirements
 from fenceline.model.event import EpisodeAction, EpisodeBegin, EpisodeEnd, Event, SkippedAction
 from fenceline.scenario.anchors import AnchoredAction, anchor_predicate
 from fenceline.scenario.context import ScenarioContext
+from fenceline.scenario.windows import Change
 
 #: How long the last actions may take to end. Healing may have to wait for a boot, and be repeated. Emulated machines
 #: get longer.
@@ -85,9 +86,10 @@ class ScheduleExecutor:
         """
         log = self.context.run.log
         try:
-            self.run_until(self.schedule.last_second)
-            self._start_actions_before(math.inf)
-            self._wait()
+            with self.context.windows.acting(Change.FAULT):
+                self.run_until(self.schedule.last_second)
+                self._start_actions_before(math.inf)
+                self._wait()
         except KeyboardInterrupt:
             self._should_heal = False  # The cluster is about to be removed, so healing would only waste time.
             raise
@@ -96,8 +98,8 @@ class ScheduleExecutor:
             self._stop()
             with contextlib.suppress(ValueError):
                 log.listeners.remove(self._on_event)
-        log.add(EpisodeEnd(schedule=self.schedule.key, trace=self.tracker.states))
-        self.context.moments.mark_fault()
+        with self.context.windows.acting(Change.HEAL):  # so that a step can count from here
+            log.add(EpisodeEnd(schedule=self.schedule.key, trace=self.tracker.states))
         return self.tracker
 
     def run_until(self, second: int) -> None:

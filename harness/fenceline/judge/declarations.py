@@ -33,7 +33,7 @@ def apply_declarations(result: CheckResult, history: History) -> CheckResult:
     UNKNOWN if a step that could neither pass nor fail ended the scenario early. A violation that was merely allowed
     need not occur. An UNKNOWN result stays UNKNOWN. The result of a check that cannot be observed is N/A.
     """
-    result = _with_observability(result, history)
+    result = observable_result(result, history)
     named = (declaration for declaration in history.of(Declaration) if declaration.invariant)
     declarations = [declaration for declaration in named if declaration.invariant == result.check]
     if declarations and result.verdict is Verdict.FAIL:
@@ -58,7 +58,7 @@ def apply_declarations(result: CheckResult, history: History) -> CheckResult:
     return tally.result("")
 
 
-def _with_observability(result: CheckResult, history: History) -> CheckResult:
+def observable_result(result: CheckResult, history: History) -> CheckResult:
     """Return ``result``, or N/A if the run lacks evidence that its invariant needs. A violation always counts."""
     if result.check not in INVARIANTS or result.verdict is Verdict.FAIL:
         return result

@@ -36,7 +36,6 @@ from fenceline.judge.timeline.resources import serves_clients, vip_key
 from fenceline.model.event import (
     AgentStart,
     Cleanup,
-    Declaration,
     DrbdDisk,
     Event,
     HostWait,
@@ -68,12 +67,10 @@ VISIBLE_AFTER_NS = 3 * SECOND // 2
 _BUDGET_MARGIN_NS = SECOND // 2
 #: Failures that are less than this apart may be a series that never ends.
 _RELAPSE_NS = 5 * SECOND
-#: A step stops watching a state this long before its deadline, so that the next step can have the same deadline.
-_NEXT_STEP_NS = SECOND
 #: The time from a guest's first instruction until its cluster stack runs. It is longer on a busy host.
 _BOOT_S = 20.0
-#: How long a step waits for a change that has no known time limit, such as a stop whose end was never logged.
-LONGEST_CHANGE_NS = 300 * SECOND
+#: How long a stop is waited for whose end was never logged.
+_LONGEST_STOP_NS = 300 * SECOND
 #: The events that may open or close a pending item, apart from successful replies to clients.
 _RELEVANT_KINDS = (
     *("power.", "bmc.", "scsi.key", "agent.start", "fault.healed"),
@@ -96,16 +93,20 @@ class PendingItem:
     ended_by: str | None = None
 
 
+def unseen_effects(history: History, now_ns: int) -> list[PendingItem]:
+    """Return the faults that may still show after ``now_ns``. Until they do, the cluster looks healthy."""
+    finders = _recent_faults, _requested_fencings, _recent_stops, _timed_faults, _unnoticed_faults
+    return [item for find in finders for item in find(history) if item.due_ns > now_ns]
+
+
 def pending_items(history: History, now_ns: int) -> list[PendingItem]:
     """Return what is pending at ``now_ns``, the end of ``history``. The list is empty if everything has settled."""
     finders = (
-        *(_timed_faults, _unnoticed_faults, _fence_loop, _unfenced_takeovers, _restarted_directors),
-        *(_unanswered_services, _open_outages, _remote_connections, _open_checks, _returning_members, _failbacks),
-        *(_stops_before_an_outage, _relapses),
+        *(_fence_loop, _unfenced_takeovers, _restarted_directors, _unanswered_services, _open_outages),
+        *(_remote_connections, _open_checks, _returning_members, _failbacks, _open_stops, _relapses),
     )
-    items = (item for find in finders for item in find(history))
-    items = (_with_host_delay(history, item, now_ns) for item in items)
-    return [*_pending_effects(history, now_ns), *(item for item in items if item.due_ns > now_ns)]
+    items = (_with_host_delay(history, item, now_ns) for find in finders for item in find(history))
+    return [*unseen_effects(history, now_ns), *(item for item in items if item.due_ns > now_ns)]
 
 
 def _with_host_delay(history: History, item: PendingItem, now_ns: int) -> PendingItem:
@@ -122,33 +123,14 @@ def _with_host_delay(history: History, item: PendingItem, now_ns: int) -> Pendin
     return replace(item, due_ns=item.due_ns + delay_ns + _BUDGET_MARGIN_NS) if delay_ns else item
 
 
-def _pending_effects(history: History, now_ns: int) -> list[PendingItem]:
-    """Return the effects that past faults may still have at ``now_ns``. Until they show, the cluster looks healthy."""
-    items = (*_recent_faults(history), *_requested_fencings(history), *_recent_stops(history))
-    return [item for item in items if item.due_ns > now_ns]
-
-
-def pending_interruptions(history: History, now_ns: int, until_ns: int) -> list[PendingItem]:
-    """Return the faults that may still show, or interrupt a service that answers at ``now_ns``.
-
-    A fault that ends by itself counts until ``until_ns`` at most, because it may last for minutes.
-    """
-    timed = (replace(item, due_ns=min(item.due_ns, until_ns)) for item in _timed_faults(history))
-    items = (*timed, *_unnoticed_faults(history))
-    return [*_pending_effects(history, now_ns), *(item for item in items if item.due_ns > now_ns)]
-
-
-def pending_changes(history: History, now_ns: int, until_ns: int) -> list[PendingItem]:
-    """Like ``pending_interruptions``, and also the failovers and failbacks that may change a state by ``until_ns``."""
-    finders = _unanswered_services, _open_outages, _open_stops, _returning_members, _failbacks
-    last_ns = until_ns - _NEXT_STEP_NS
-    items = (replace(item, due_ns=min(item.due_ns, last_ns)) for find in finders for item in find(history))
-    return [*pending_interruptions(history, now_ns, until_ns), *(item for item in items if item.due_ns > now_ns)]
+def may_change_state(event: Event) -> bool:
+    """Return whether ``event`` reports a change of power, membership or ownership."""
+    return event.kind.startswith(_RELEVANT_KINDS)
 
 
 def may_change_pending(event: Event, items: Collection[PendingItem]) -> bool:
     """Return whether ``event`` may have closed one of ``items`` or opened another."""
-    if event.kind.startswith(_RELEVANT_KINDS) or any(item.ended_by == event.kind for item in items):
+    if may_change_state(event) or any(item.ended_by == event.kind for item in items):
         return True
     return isinstance(event, Request) and event.ok and any(item.service == event.service for item in items)
 
@@ -261,14 +243,8 @@ def _open_stops(history: History) -> Iterator[PendingItem]:
     for last in {(event.on, event.resource): event for event in operations}.values():
         node, is_open = str(last.node), last.action == "stop" and not last.has_succeeded
         if is_open and history.ran_throughout(node, Span(last.t_ns, history.log_end_ns)):
-            wait_ns = _fencing_visible_ns(history, node) if last.result else LONGEST_CHANGE_NS
+            wait_ns = _fencing_visible_ns(history, node) if last.result else _LONGEST_STOP_NS
             yield PendingItem(f"the stop of {last.resource} on {node}", last.t_ns + wait_ns, ended_by="operation.end")
-
-
-def _stops_before_an_outage(history: History) -> Iterator[PendingItem]:
-    """Yield the open stops while some service still answers. Its outage would otherwise be put down to the healing."""
-    if any(all(incident.end_ns for incident in incidents(history, name)) for name in history.topology.services):
-        yield from _open_stops(history)
 
 
 def _open_checks(history: History) -> Iterator[PendingItem]:
@@ -395,17 +371,14 @@ def _is_connected(status: Status, remote: str) -> bool:
     return any(not leaving.issuperset(connection["nodes"]) for connection in connections)
 
 
-def _required_services(history: History) -> list[str]:
-    expected = {declaration.outage for declaration in history.of(Declaration)}
-    return [
-        name for name, service in history.topology.services.items() if serves_clients(service) and name not in expected
-    ]
+def _probed_services(history: History) -> list[str]:
+    return [name for name, service in history.topology.services.items() if serves_clients(service)]
 
 
 def _unanswered_services(history: History) -> Iterator[PendingItem]:
     """Yield the services whose owner was lost to an active fault, and that no eligible node has answered for since."""
     impact = impact_at(history, history.log_end_ns)
-    names = [name for name in _required_services(history) if not exemption_reason(history.topology, name, impact)]
+    names = [name for name in _probed_services(history) if not exemption_reason(history.topology, name, impact)]
     for name, (injected_ns, record) in product(names, _injected_faults(history)):
         owner = None if record.healed_ns else _owner(history, name, injected_ns)
         if owner in record.impact.lost | record.impact.left and not _is_answered(
@@ -419,7 +392,7 @@ def _recent_stops(history: History) -> Iterator[PendingItem]:
     """Yield the machines that stopped so recently that a client may still be waiting for their reply."""
     recently = Span(history.log_end_ns - VISIBLE_AFTER_NS)
     stops = (*history.of(PoweredOff, during=recently), *history.of(Paused, during=recently))
-    for stop, name in product(stops, _required_services(history)):
+    for stop, name in product(stops, _probed_services(history)):
         if _owner(history, name, stop.t_ns) == stop.node and not _is_answered(history, name, stop.t_ns, {stop.node}):
             yield PendingItem(
                 f"the stop of {stop.node}, which may not have shown yet", stop.t_ns + VISIBLE_AFTER_NS, name
@@ -499,10 +472,8 @@ def _relapses(history: History) -> Iterator[PendingItem]:
 def recoveries_in_progress(history: History) -> Iterator[PendingItem]:
     """Yield the services that are down, each until the cluster's next step towards its recovery is overdue.
 
-    No verdict needs this wait. It shows by how much a budget was missed, unless the scenario expects that violation.
+    No verdict needs this wait. It shows by how much a budget was missed.
     """
-    if any(declaration.invariant == "failover budget" for declaration in history.of(Declaration)):
-        return
     yield from _relapses(history)
     for name in history.topology.services:
         for incident in _open_incidents(history, name):

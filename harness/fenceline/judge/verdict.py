@@ -11,11 +11,12 @@ from pathlib import Path
 from fenceline.judge.check_results import Tally
 from fenceline.judge.declarations import apply_declarations
 from fenceline.judge.evidence import check_evidence
+from fenceline.judge.expectations.decision import check_steps
 from fenceline.judge.figures import run_figures
 from fenceline.judge.registry import INVARIANTS, Check, all_invariants
 from fenceline.judge.timeline.history import History
 from fenceline.judge.timeline.incidents import all_incidents
-from fenceline.model.event import LOG_VERSION, Event, ScenarioBegin, Step, events_of
+from fenceline.model.event import LOG_VERSION, Event, ScenarioBegin, events_of
 from fenceline.model.load import load_run_topology
 from fenceline.model.run_folder import (
     MAX_EVENT_LOG_BYTES,
@@ -48,7 +49,8 @@ def judge_history(history: History) -> Judgement:
     """Judge ``history``, as ``judge`` describes."""
     checks = {"evidence": check_evidence, **{invariant.name: invariant.check for invariant in all_invariants()}}
     raw_results = [_isolated(name, check, history) for name, check in checks.items()]
-    results = [apply_declarations(result, history) for result in raw_results] + [_check_steps(history)]
+    results = [apply_declarations(result, history) for result in raw_results]
+    results += [_isolated("steps", check_steps, history)]
     # The result must be FAIL both before and after expectations are applied. An expected violation that did not occur
     # is also FAIL, but it is no safety violation.
     pairs = zip(raw_results, results, strict=False)
@@ -83,23 +85,6 @@ def _crashed(name: str, error: Exception) -> CheckResult:
 
 def _is_safety(result: CheckResult) -> bool:
     return result.check in INVARIANTS and INVARIANTS[result.check].safety
-
-
-def _check_steps(history: History) -> CheckResult:
-    """Check the scenario's own steps. A failed step counts like a violated invariant."""
-    tally = Tally("steps")
-    for step in history.of(Step):
-        if step.status == "failed":
-            tally.fail(
-                step.t_ns,
-                f'"{step.text}" failed at {history.at(step.t_ns)}: {step.error or "no error given"}',
-                step,
-                kind="failed",
-            )
-        elif step.status == "undecided":
-            tally.add(Verdict.UNKNOWN, step.t_ns, f'"{step.text}": {step.error}', step)
-    passed = sum(step.status == "passed" for step in history.of(Step))
-    return tally.result(f"{passed} steps passed" if passed else "", otherwise="the run had no steps")
 
 
 def judgement_to_json(judgement: Judgement) -> str:

@@ -915,12 +915,59 @@ class Ready(Event):
 
 @event_type("step", source="scenario")
 class Step(Event):
-    """A step began or ended. ``status`` is begin, passed, failed, undecided or error. For ``harm``, see ``Harm``."""
+    """A step began or ended. ``status`` is begin, passed, failed, undecided or error. For ``harm``, see ``Harm``.
+
+    If it gave up because of an ``expectation``, the judge decides by that and not by the status.
+    """
 
     text: str = ""
     status: str = ""
     error: str | None = None
     harm: str | None = None
+    expectation: int | None = None
+
+
+@event_type("expectation", source="scenario")
+class Expectation(Event):
+    """The step ``text`` expects that a ``predicate`` holds in a ``mode``: eventually, always or never.
+
+    Its window starts at the action ``since``, at ``since_ns``, and closes with this event.
+
+    Attributes:
+        seconds: The deadline of an "eventually". In the other modes, how long the step itself had to last.
+        earliest_ns: When the last fault began. No earlier event can be a reaction to it.
+        acted_ns: When the last fault or healing was complete.
+        begun_ns: When the step began.
+        later_action: The last action, if the window starts at another one.
+    """
+
+    id: int
+    text: str = ""
+    predicate: str
+    arguments: Mapping[str, Any] = {}
+    mode: str
+    seconds: float | None = None
+    since: str = ""
+    since_ns: int
+    earliest_ns: int
+    acted_ns: int
+    begun_ns: int
+    later_action: str = ""
+    harm: str | None = None
+
+
+@event_type("sample", source="scenario")
+class Sample(Event):
+    """From ``asked_ns`` until now, a step looked at the cluster for an ``expectation``. It saw ``problem``, or none.
+
+    With ``is_error`` it could not look. With ``is_exact``, the timestamp is that of the awaited event itself.
+    """
+
+    expectation: int = 0
+    asked_ns: int
+    problem: str = ""
+    is_error: bool = False
+    is_exact: bool = False
 
 
 @event_type("command", source="scenario")
@@ -1120,6 +1167,11 @@ def is_fencing(event: Event) -> bool:
     if isinstance(event, ScsiKey):
         return event.preempted
     return isinstance(event, PoweredOff) and event.why in FENCING_REASONS
+
+
+def is_split_brain(event: Event) -> TypeGuard[DrbdHandler]:
+    """Return whether ``event`` is DRBD's report of a split brain."""
+    return isinstance(event, DrbdHandler) and event.helper in ("initial-split-brain", "split-brain")
 
 
 def is_self_shutdown(event: Event) -> TypeGuard[PoweredOff]:

@@ -23,7 +23,7 @@ Predicate = Callable[[Event], bool]
 Listener = Callable[[Event], None]
 #: The fields of events that may quote a node. The judge decides by the others.
 _MESSAGE_FIELDS = frozenset(
-    ("change", "command", "error", "evidence", "failures", "line", "problems", "reason", "cleaned")
+    ("change", "command", "error", "evidence", "failures", "line", "problem", "problems", "reason", "cleaned")
 )
 
 

@@ -6,7 +6,6 @@ event never comes or the action fails, the log records that and the run is INVAL
 
 from __future__ import annotations
 
-import math
 import re
 import threading
 from collections.abc import Callable
@@ -91,7 +90,6 @@ class AnchoredAction:
         self._lock = threading.Lock()
         self._thread: threading.Thread | None = None
         self._done = Flag(log.clock)
-        self._due_ns = 0
         self._is_disarmed = False
         self.problem: str | None = None
         log.listeners.append(self._listen)
@@ -102,7 +100,6 @@ class AnchoredAction:
         with self._lock:
             if self._thread is not None or self._is_disarmed:
                 return
-            self._due_ns = event.t_ns + round(self._delay * 1e9)
             self._thread = self._log.clock.thread(lambda: self._run(event), self.what)
 
     def _run(self, event: Event) -> None:
@@ -140,10 +137,10 @@ class AnchoredAction:
         if self.problem:
             raise FaultError(f"{self.what}: {self.problem}")
 
-    def wait_if_due(self, until_ns: float) -> bool:
-        """Wait for the action if it is known to start by ``until_ns``, and return whether it has ended only now."""
+    def wait_if_due(self) -> bool:
+        """Wait for the action if its event has occurred, and return whether it has ended only now."""
         is_running = self._thread is not None and not self._done.is_set()
-        return is_running and self._due_ns <= until_ns and self._done.wait(self._delay + _ACTION_TIMEOUT_S)
+        return is_running and self._done.wait(self._delay + _ACTION_TIMEOUT_S)
 
     def disarm(self, within: float = _ACTION_TIMEOUT_S) -> str | None:
         """Stop waiting for the event, and give a started action ``within`` seconds to finish.
@@ -205,9 +202,9 @@ class Anchors:
         for anchored in self._actions:
             anchored.wait(within)
 
-    def wait_for_due(self, until_ns: float = math.inf) -> bool:
-        """Wait for an action that is known to start by ``until_ns``, and return whether there was one."""
-        return not IS_ANCHORED.get() and any(anchored.wait_if_due(until_ns) for anchored in self._actions)
+    def wait_for_due(self) -> bool:
+        """Wait for an action whose event has occurred, and return whether there was one."""
+        return not IS_ANCHORED.get() and any(anchored.wait_if_due() for anchored in self._actions)
 
     def end(self) -> None:
         """End the scenario's actions, and record in the log those that never ran or failed."""

@@ -3,34 +3,32 @@
 from __future__ import annotations
 
 import contextlib
+import itertools
 from collections.abc import Callable, Sequence
 from functools import partial
 from pathlib import Path
-from typing import Any, cast
+from typing import Any
 
 from fenceline.cluster.cluster import Cluster
 from fenceline.core.clock import Clock
-from fenceline.core.errors import CheckFailed, ClusterError, ClusterSilent, FaultError, FencelineError, Timeout
+from fenceline.core.errors import ClusterError, ClusterSilent, FaultError, FencelineError, Timeout
 from fenceline.judge.invariants.cluster_answers import status_timeout_s
-from fenceline.judge.pending import LONGEST_CHANGE_NS, pending_changes, pending_interruptions
 from fenceline.machines.protocol import ForksMachines
-from fenceline.model.event import AWAITED, Event, FaultBegin, FaultHealed, FaultUnconfirmed, Ready, Recovery, events_of
+from fenceline.model.event import AWAITED, Event, FaultBegin, FaultUnconfirmed, Ready, Recovery, events_of
 from fenceline.model.load import load_with_overrides, stable_name
 from fenceline.model.topology import Topology
-from fenceline.model.verdict import Harm, Judgement
+from fenceline.model.verdict import Judgement
 from fenceline.provision.on_demand import provisioned
 from fenceline.scenario.anchors import Anchors
-from fenceline.scenario.ending import heal_and_recover, reason_to_skip_recovery, settle, wait_while_pending
+from fenceline.scenario.ending import heal_and_recover, reason_to_skip_recovery, settle
 from fenceline.scenario.faults import ScenarioFaults
-from fenceline.scenario.interim_judge import InterimJudge
 from fenceline.scenario.names import SECOND_TOPOLOGY
 from fenceline.scenario.pool import ClusterPool
-from fenceline.scenario.reference_times import ReferenceTimes
 from fenceline.scenario.roles import THE_DC, assign_roles, resolve_node
 from fenceline.scenario.run import Run
 from fenceline.scenario.step_log import UNDECIDED_ERRORS, StepLog, is_failed_check
 from fenceline.scenario.sweep_step import SweepRange
-from fenceline.scenario.timed_assertions import TimedAssertions
+from fenceline.scenario.windows import Windows
 from fenceline.stacks.state import ClusterState
 
 #: Seconds that set-up waits for the clients' first probes, and then for a reply to the client behind the router.
@@ -50,8 +48,7 @@ class ScenarioContext:
         steps: Records the steps.
         faults: Injects and heals faults by name.
         anchors: Defers actions until an event.
-        judge: Judges the log so far.
-        moments: The reference times from which deadlines count.
+        windows: Knows the action from which an expectation counts.
     """
 
     def __init__(
@@ -67,13 +64,11 @@ class ScenarioContext:
         self._errors: list[BaseException] = []  # already recorded for the judge
         #: What the Given step asked for: the topology's short name or absolute path, and the changes to it.
         self.given: tuple[str, dict[str, Any] | None] = "", None
-        self.moments = ReferenceTimes(run.log)
+        self.windows = Windows(run.log)
+        self.expectation_ids = itertools.count(1)
         self.steps = StepLog(self)
         self.faults = ScenarioFaults(self)
         self.anchors = Anchors(run.log, self.node)
-        self.judge = InterimJudge(self)
-        #: The checks to repeat before the final healing, by the time of the action that preceded them.
-        self._final_checks: dict[int, list[Callable[[], None]]] = {}
         self.sweep_range: SweepRange | None = None  # the range of a sweep step, if the scenario has one
 
     # -- set-up --------------------------------------------------------------------------------------------
@@ -114,7 +109,7 @@ class ScenarioContext:
         self.run.start_captures(self._cluster)
         self._assign_roles(topology, service)
         self.run.log.add(Ready(service=service, roles=self._roles, time_scale=self._cluster.clock.time_scale))
-        self.moments.mark_fault()  # until the first fault, deadlines count from here
+        self.windows.restart()
 
     def _assign_roles(self, topology: Topology, service: str) -> None:
         self._service = service
@@ -217,16 +212,10 @@ class ScenarioContext:
         or another error there is nothing to wait for.
         """
         if error is None or is_failed_check(error) or isinstance(error, UNDECIDED_ERRORS):
-            seconds = settle(
-                self.run.log,
-                cluster.topology,
-                cluster.progress,
-                has_failed=is_failed_check(error),
-                # only the cluster's state shows which member holds a remote connection
-                query_state=cluster.state if cluster.topology.nodes_with("remote") else None,
-            )
+            # only the cluster's state shows which member holds a remote connection
+            look = self.record_state if cluster.topology.nodes_with("remote") else None
+            seconds = settle(self.run.log, cluster.topology, cluster.progress, look=look)
             self.run.note(settled_s=round(seconds, 3))
-        error = error or self._repeat_downtime_checks()
         self.run.collect_final_evidence(cluster)
         skip_reason = (
             "the scenario ended early"
@@ -245,19 +234,10 @@ class ScenarioContext:
             # acknowledged writes must also survive the healing
             self.run.read_back(cluster)
 
-    def check_downtime_at_end(self, check: Callable[[], None]) -> None:
-        """Call ``check``, which may raise ``CheckFailed``, before the final healing, unless another action follows."""
-        self._final_checks.setdefault(self.moments.last_fault_ns, []).append(check)
-
-    def _repeat_downtime_checks(self) -> CheckFailed | None:
-        try:
-            for check in self._final_checks.get(self.moments.last_fault_ns, ()):
-                check()
-        except CheckFailed as failure:
-            self.steps.end("the downtime limit, checked again after the last step", failure, Harm.DOWNTIME)
-            self.record_error(failure)
-            return failure
-        return None
+    def record_state(self) -> None:
+        """Query the cluster's state for the log. A query that fails is recorded too."""
+        with contextlib.suppress(FencelineError):
+            self.cluster.state()
 
     def state(self, node: str | None = None) -> ClusterState:
         """Return the state that the cluster or ``node`` reports. Retry for as long as a cluster may be silent.
@@ -325,45 +305,11 @@ class ScenarioContext:
         except ClusterError as error:
             raise self.precondition_error(f"a node that serves {service} now", error.message) from error
 
-    # -- assertions and waits ------------------------------------------------------------------------------
+    # -- waits ---------------------------------------------------------------------------------------------
 
-    @property
-    def since_fault(self) -> TimedAssertions:
-        """Assertions that count from the last fault or healing."""
-        return self.assertions_from(self.moments.last_fault_ns)
-
-    @property
-    def since_when_steps(self) -> TimedAssertions:
-        """Assertions that count from the start of the When steps before this Then step, even if they healed a fault."""
-        return self.assertions_from(self.moments.when_steps_start_ns)
-
-    @property
-    def from_now(self) -> TimedAssertions:
-        """Assertions that count from now."""
-        return self.assertions_from(self.clock.now_ns())
-
-    def assertions_from(self, begin_ns: int) -> TimedAssertions:
-        """Return assertions that count from ``begin_ns``."""
-        # Not ``self.cluster``, which raises: some assertions only read the log.
-        return TimedAssertions(self.run.log, cast(Cluster, self._cluster), begin_ns)
-
-    def expect_event_since_last_action(self, predicate: Callable[[Event], bool], within_s: float, what: str) -> Event:
-        """Assert that a matching event occurs in time, during or after the last action's step, and return it."""
-        start_ns = self.moments.fault_step_start_ns
-        event = self.since_fault.expect_event(predicate, within_s, what, start_ns)
-        self.expect_earlier_event_in_time(event.t_ns, start_ns, within_s, what)
-        return event
-
-    def expect_earlier_event_in_time(self, at_ns: int, start_ns: int, within_s: float, what: str) -> None:
-        """If ``at_ns`` preceded the last action, assert that it came ``within_s`` of the action that it followed.
-
-        Otherwise any later action, even a harmless command, would give the cluster more time. The deadline counts from
-        ``start_ns`` at the earliest.
-        """
-        if at_ns < self.moments.last_fault_ns:
-            actions_ns = (each.t_ns for each in self.run.log.events() if isinstance(each, FaultBegin | FaultHealed))
-            action_ns = max((ns for ns in actions_ns if start_ns <= ns <= at_ns), default=start_ns)
-            self.assertions_from(action_ns).expect_in_time(lambda _: at_ns, within_s, what)
+    def counting_from(self, words: str) -> contextlib.AbstractContextManager[None]:
+        """Return a block whose expectations count from the last step that contains ``words``."""
+        return self.windows.counting_from(words)
 
     def await_event(self, predicate: Callable[[Event], bool], within: float, what: str) -> float:
         """Wait for an event that the scenario needs before it can continue, and return the seconds waited.
@@ -372,7 +318,7 @@ class ScenarioContext:
             FaultError: If the event does not occur. The precondition then fails, and the verdict is INVALID.
         """
         try:
-            return self.run.log.wait_for(predicate, within, what, self.moments.last_fault_ns)[1]
+            return self.run.log.wait_for(predicate, within, what, self.windows.last_action.start_ns)[1]
         except Timeout as error:
             raise self.precondition_error(what, error.message) from error
 
@@ -391,35 +337,9 @@ class ScenarioContext:
         self.run.log.add(FaultUnconfirmed(id=name, reason=reason))
         return FaultError(reason)
 
-    def settle(self) -> None:
-        """Wait until timed faults have run their course, and the cluster has had the time to react to all faults.
-
-        Call this before a check without a deadline, which would otherwise see the cluster as it was before the faults.
-        """
-        log, topology = self.run.log, self.cluster.topology
-        settle(log, topology, self.cluster.progress)
-        # No invariant needs these changes, but they may alter what the check sees.
-        find_changes = partial(pending_changes, until_ns=self.clock.now_ns() + LONGEST_CHANGE_NS)
-        wait_while_pending(log, topology, self.progress, find_changes, lambda: None)
-        if self.anchors.wait_for_due():
-            self.settle()
-
-    def wait_for_interruptions(self, within: float, check: Callable[[], Any] = lambda: None) -> None:
-        """Wait until the cluster has noticed the faults, and call ``check`` whenever it may have changed.
-
-        Scheduled steps and timed faults are waited for until ``within`` seconds after the last fault.
-        """
-        self._wait_while(pending_interruptions, within, check)
-
-    def wait_for_changes(self, within: float, check: Callable[[], Any]) -> None:
-        """Like ``wait_for_interruptions``, and also wait for a failover or a failback until that time."""
-        self._wait_while(pending_changes, within, check)
-
-    def _wait_while(self, find_pending: Callable[..., Any], within: float, check: Callable[[], Any]) -> None:
-        until_ns = self.moments.last_fault_ns + round(within * 1e9)
-        find = partial(find_pending, until_ns=until_ns)
+    def settle(self, only_effects: bool = False, look: Callable[[], object] | None = None) -> None:
+        """Wait as ``fenceline.scenario.ending.settle`` does, and also for the scheduled steps that are due."""
         while True:
-            wait_while_pending(self.run.log, self.cluster.topology, self.progress, find, check)
-            if not self.anchors.wait_for_due(until_ns):
+            settle(self.run.log, self.cluster.topology, self.cluster.progress, look=look, only_effects=only_effects)
+            if not self.anchors.wait_for_due():
                 return
-            check()

@@ -22,6 +22,7 @@ from fenceline.judge.pending import (
     may_change_pending,
     pending_items,
     recoveries_in_progress,
+    unseen_effects,
 )
 from fenceline.judge.registry import all_invariants
 from fenceline.judge.timeline.history import History
@@ -32,7 +33,17 @@ from fenceline.judge.timeline.scsi_reservations import locked_out_nodes
 from fenceline.judge.verdict import judge
 from fenceline.machines.protocol import Power
 from fenceline.model.cluster_status import FailedAction
-from fenceline.model.event import Declaration, Event, Healing, PoweredOff, Recovery, Reply, ScenarioEnd, Settled
+from fenceline.model.event import (
+    Declaration,
+    Event,
+    Healing,
+    PoweredOff,
+    Recovery,
+    Reply,
+    ScenarioEnd,
+    Settled,
+    events_of,
+)
 from fenceline.model.fencing import SCSI
 from fenceline.model.storage import storage_kinds_in
 from fenceline.model.topology import Topology
@@ -55,15 +66,13 @@ _EVENT_DELAY_S = 0.5
 _OVERDUE_NS = 1_000_000
 #: Seconds after which a machine that is still off, or still fenced from its disks, is assumed to stay so.
 _LEFT_OFF_S = 5.0
-#: After a failed Then step, deadlines that are more seconds away than this are not waited for.
-_MAX_WAIT_AFTER_FAILURE_S = 120.0
 #: For how many seconds a recovery that is making progress is watched, although no verdict depends on it.
 _MAX_WATCH_S = 300.0
-#: Seconds between two queries of the cluster's state, because no event announces a change of it.
-_STATE_QUERY_INTERVAL_S = 2.0
 #: The interval in seconds and the backoff of health polls. Each poll runs the cluster's tools, which would be most of
 #: the load during a slow recovery.
 _HEALTH_POLL_INTERVAL_S, _HEALTH_POLL_BACKOFF = 0.4, 0.03
+#: The most seconds between two calls of ``look``, because no event announces what it sees.
+_LOOK_INTERVAL_S = 2.0
 
 
 def settle(
@@ -71,18 +80,18 @@ def settle(
     topology: Topology,
     progress: Callable[[str], Any],
     after: str = "steps",
-    has_failed: bool = False,
-    query_state: Callable[[], Any] | None = None,
+    look: Callable[[], Any] | None = None,
+    only_effects: bool = False,
 ) -> float:
-    """Wait until no check needs further evidence from ``log``, and return the seconds waited.
+    """Wait until nothing is pending in ``log``, and return the seconds waited. Steps and runs all end by this rule.
 
     Args:
         log: The scenario's event log.
         topology: The cluster under test.
         progress: Receives progress lines.
         after: "steps" or "healing", for the ``settled`` event.
-        has_failed: Whether a step failed. Distant deadlines are then not waited for.
-        query_state: Records the cluster's state in the log, for conditions that only the state shows.
+        look: Records in the log what no observer reports. It is called before each scan.
+        only_effects: Wait only until the faults have shown, and not for the cluster's reaction.
     """
     start_s = log.clock.now()
     waited_for: list[str] = []
@@ -90,18 +99,21 @@ def settle(
     deadlines: dict[str, set[int]] = defaultdict(set)
     while True:
         scan_start_s = log.clock.now()
-        if query_state is not None:
-            with contextlib.suppress(FencelineError):  # a failed query is recorded in the log
-                query_state()
-        history = History(log.complete_events(), topology)
-        pending = pending_items(history, log.clock.now_ns() - _OVERDUE_NS)
+        if look is not None:
+            look()
+        events = log.complete_events()
+        declared = events_of(Declaration, events)
+        # The cluster fails over, and the downtime is reported, whether or not the scenario expects an outage.
+        history = History(
+            (event for event in events if not (isinstance(event, Declaration) and event.outage)), topology
+        )
+        pending = (unseen_effects if only_effects else pending_items)(history, log.clock.now_ns() - _OVERDUE_NS)
         for item in pending:
             deadlines[item.description].add(item.due_ns // SECOND)
         pending = [item for item in pending if len(deadlines[item.description]) <= _MAX_EXTENSIONS]
-        if has_failed:
-            last_ns = (start_s + _MAX_WAIT_AFTER_FAILURE_S) * 1e9
-            pending = [item for item in pending if item.due_ns <= last_ns]
-        if not topology.attached:  # somebody's real service must not stay down for the sake of a figure
+        is_expected = any(each.outage or each.invariant == "failover budget" for each in declared)
+        # Somebody's real service must not stay down for the sake of a figure.
+        if not (only_effects or is_expected or topology.attached):
             watched_ns = round((start_s + _MAX_WATCH_S) * SECOND)
             items = (replace(item, due_ns=min(item.due_ns, watched_ns)) for item in recoveries_in_progress(history))
             pending = pending or [item for item in items if item.due_ns > log.clock.now_ns()]
@@ -120,36 +132,12 @@ def settle(
             pending,
             scan_start_s,
             max(_MIN_SCAN_INTERVAL_S, 2 * (now - scan_start_s), _SCAN_BACKOFF * (now - start_s)),
-            math.inf if query_state is None else _STATE_QUERY_INTERVAL_S,
+            math.inf if look is None else _LOOK_INTERVAL_S,
         )
     seconds = log.clock.now() - start_s
-    log.add(Settled(seconds=round(seconds, 3), waited_for=waited_for, after=after))
+    if not only_effects:
+        log.add(Settled(seconds=round(seconds, 3), waited_for=waited_for, after=after))
     return seconds
-
-
-def wait_while_pending(
-    log: EventLog,
-    topology: Topology,
-    progress: Callable[[str], Any],
-    find_pending: Callable[[History, int], list[PendingItem]],
-    check: Callable[[], Any],
-) -> None:
-    """Wait until ``find_pending(history, now_ns)`` is empty. Call ``check`` whenever the cluster may have changed."""
-    waited_for: set[str] = set()
-    while True:
-        scan_start_s = log.clock.now()
-        # The cluster fails over whether or not the scenario expects an outage.
-        events = (event for event in log.complete_events() if not isinstance(event, Declaration))
-        pending = find_pending(History(events, topology), log.clock.now_ns())
-        if not pending:
-            return
-        for what in sorted({item.description for item in pending} - waited_for):
-            progress(f"waiting: {what}")
-        waited_for |= {item.description for item in pending}
-        _wait_for_change(
-            log, pending, scan_start_s, max(_MIN_SCAN_INTERVAL_S, 2 * (log.clock.now() - scan_start_s)), math.inf
-        )
-        check()
 
 
 def _stopped_answering_since(log: EventLog, history: History) -> bool:

@@ -8,22 +8,16 @@ from typing import Any
 
 from fenceline.core.errors import ClusterError, FaultError, Timeout
 from fenceline.faults import FAULTS, ActiveFault, duration_of, make_fault
-from fenceline.judge.timeline.history import History
-from fenceline.judge.timeline.impairment import impact_at
-from fenceline.judge.timeline.intervals import FOREVER
+from fenceline.scenario.windows import Change
 
-#: Nanoseconds for which the set of lost nodes is cached.
-_LOST_CACHE_NS = 300_000_000
 _NEXT_RECORD_S = 1.0
 
 
 class ScenarioFaults:
-    """The faults of a scenario. Later steps count their deadlines from the last injection or healing."""
+    """The faults of a scenario."""
 
     def __init__(self, context: Any) -> None:
         self._context = context
-        self._lost: frozenset[str] = frozenset()
-        self._lost_ns = 0
 
     def inject(self, name: str, **parameters: Any) -> ActiveFault:
         """Inject a fault and wait for its confirmation."""
@@ -34,8 +28,8 @@ class ScenarioFaults:
             # These writers pause between two records, and a power cut in the pause would miss a delayed write.
             with suppress(Timeout):
                 cluster.append_client.wait_acknowledged(_NEXT_RECORD_S)
-        self._context.moments.mark_fault()
-        return cluster.faults.inject(fault)
+        with self._context.windows.acting(Change.FAULT):
+            return cluster.faults.inject(fault)
 
     def heal(self, name: str, **parameters: Any) -> None:
         """Heal the active faults that are called ``name`` and have these ``parameters``.
@@ -53,23 +47,24 @@ class ScenarioFaults:
         Raises:
             FaultError: If there is nothing to heal.
         """
-        cluster, start_ns = self._context.cluster, self._context.clock.now_ns()
+        cluster = self._context.cluster
         chosen = [
             active
             for name, parameters in wanted
             for active in cluster.faults.active_by_name(name)
             if all(getattr(active.fault, key) == value for key, value in parameters.items())
         ]
-        if not chosen and not any(
-            (heal_untracked := getattr(FAULTS[name], "heal_untracked", None)) and heal_untracked(cluster, **parameters)
-            for name, parameters in wanted
-        ):
-            raise FaultError(
-                f"no fault {' or '.join(name for name, _ in wanted)} is active, so there is nothing to heal"
-            )
-        for active in chosen:
-            cluster.faults.heal(active)
-        self._context.moments.mark_healing(start_ns)
+        with self._context.windows.acting(Change.HEAL):
+            if not chosen and not any(
+                (heal_untracked := getattr(FAULTS[name], "heal_untracked", None))
+                and heal_untracked(cluster, **parameters)
+                for name, parameters in wanted
+            ):
+                raise FaultError(
+                    f"no fault {' or '.join(name for name, _ in wanted)} is active, so there is nothing to heal"
+                )
+            for active in chosen:
+                cluster.faults.heal(active)
 
     def heal_all(self) -> None:
         """Heal every fault.
@@ -77,11 +72,10 @@ class ScenarioFaults:
         Raises:
             ClusterError: If a fault could not be healed.
         """
-        start_ns = self._context.clock.now_ns()
-        problems = self._context.cluster.faults.heal_all()
+        with self._context.windows.acting(Change.HEAL):
+            problems = self._context.cluster.faults.heal_all()
         if problems:
             raise ClusterError("could not be healed: " + "; ".join(problems))
-        self._context.moments.mark_healing(start_ns)
 
     def wait_for_timed_faults(self) -> None:
         """Wait until the active faults that have a duration have ended, and heal what they leave behind.
@@ -90,23 +84,12 @@ class ScenarioFaults:
             ClusterError: If no active fault has a duration.
             FencelineError: If a fault could not be healed.
         """
-        cluster, start_ns = self._context.cluster, self._context.clock.now_ns()
+        cluster = self._context.cluster
         timed = [active for active in cluster.faults.active if duration_of(active.fault) is not None]
         if not timed:
             raise ClusterError("no active fault ends by itself")
         for active in timed:
             cluster.clock.sleep(duration_of(active.fault) - (cluster.clock.now_ns() - active.begun_ns) / 1e9)
-            cluster.faults.heal(active)
-        self._context.moments.mark_healing(start_ns)
-
-    def is_lost(self, node: str | None) -> bool:
-        """Return whether ``node`` is lost: the active faults take it out of the cluster, so it must not run services.
-
-        If the faults take out all nodes, none counts as lost: a step then accepts whichever node comes back.
-        """
-        log, topology = self._context.run.log, self._context.cluster.topology
-        if log.clock.now_ns() - self._lost_ns > _LOST_CACHE_NS:  # this is called for every reply
-            lost = impact_at(History(log.events(), topology), FOREVER).lost
-            self._lost = lost if set(topology.cluster_nodes) - lost else frozenset()
-            self._lost_ns = log.clock.now_ns()
-        return node in self._lost
+        with self._context.windows.acting(Change.HEAL):
+            for active in timed:
+                cluster.faults.heal(active)

@@ -17,7 +17,7 @@ from fenceline.core.errors import CheckFailed, ClusterSilent, FaultError, Undeci
 from fenceline.core.masking import mask_error
 from fenceline.model.event import Step
 from fenceline.model.verdict import Harm
-from fenceline.scenario.anchors import IS_ANCHORED
+from fenceline.scenario.expecting import NotDecided, NotMet
 
 #: pytest exits with status 0 after a test that raised one of these.
 SKIPS = pytest.skip.Exception, pytest.xfail.Exception, unittest.SkipTest
@@ -65,45 +65,42 @@ def _status(error: BaseException | None) -> str:
 
 
 class StepLog:
-    """The steps of the scenario with this ``context``. ``is_running`` is true during one."""
+    """The steps of the scenario with this ``context``. ``is_running`` is true during one, and ``text`` names it."""
 
     def __init__(self, context: Any) -> None:
         self._context = context
         self._recorded: BaseException | None = None
         self._inner_errors: list[BaseException] = []
-        self.is_running = False
+        self.is_running, self.text = False, ""
         #: The Ctrl-C that cut a step short. A bare ``except`` in the test may have caught it.
         self.interrupt: KeyboardInterrupt | None = None
 
     def begin(self, kind: str, text: str) -> None:
         """Record the start of a step of ``kind``: given, when, then, or "" for that of the step before."""
         self._record(Step(text=text, status="begin"))
-        self.is_running = True
-        if kind:
-            self._context.moments.mark_step_start(kind)
+        self.is_running, self.text = True, text
+        self._context.windows.begin_step(kind, text)
         self._context.progress(text)
 
     def end(self, text: str, error: BaseException | None = None, harm: Harm | None = None) -> None:
         """Record the end of a step, which may have raised ``error``. ``harm`` is what its failure means."""
         self.is_running, self._recorded = False, error
+        self._context.windows.end_step()
         if error:  # pytest and Allure will print it too
             mask_error(error, self._context.run.log.mask)
         # pytest appends the values of the failed expression to the message of an assert statement.
         message = error and (str(error).partition("\nassert ")[0] or type(error).__name__)
-        self._record(Step(text=text, status=_status(error), error=message or None, harm=harm if error else None))
+        expectation = error.expectation if isinstance(error, NotMet | NotDecided) else None
+        harm = harm if error else None
+        self._record(Step(text=text, status=_status(error), error=message or None, harm=harm, expectation=expectation))
         inner_errors, self._inner_errors = self._inner_errors, []
         for caught in (inner for inner in inner_errors if inner is not error):
             self._context.record_error(caught)
 
     @contextlib.contextmanager
-    def within_step(self, kind: str) -> Iterator[None]:
-        """Run the block as part of another step. A failure or a mistake in it counts even if that step catches it.
-
-        Deadlines count as if it were a step of ``kind``, so that one step may inject and expect several times.
-        """
+    def within_step(self) -> Iterator[None]:
+        """Run the block as part of another step. A failure or a mistake in it counts even if that step catches it."""
         __tracebackhide__ = True
-        if kind and not IS_ANCHORED.get():  # that would shorten the time that later steps cover
-            self._context.moments.mark_step_start(kind)
         try:
             yield
         except (CheckFailed, FaultError, Undecided) as error:
@@ -118,7 +115,7 @@ class StepLog:
         """Record the block as a step, unless it is part of one."""
         __tracebackhide__ = True
         if self.is_running:
-            with self.within_step(kind):
+            with self.within_step():
                 yield
             return
         self.begin(kind, text)

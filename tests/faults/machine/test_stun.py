@@ -113,9 +113,9 @@ def test_pause_shorter_than_the_token_does_not_justify_fencing(web):
 def test_scenario_waits_until_the_pause_is_over(context):
     with ticking(context.cluster):
         context.faults.inject("stun", node=NODE, seconds=0.7)
-        started_at = context.moments.last_fault_ns
+        started_at = context.windows.last_action.start_ns
         context.faults.wait_for_timed_faults()
-    assert context.clock.now_ns() - started_at >= 0.7e9 and context.moments.last_fault_ns > started_at
+    assert context.clock.now_ns() - started_at >= 0.7e9
     assert context.cluster.machines[NODE].calls == ["pause", "resume"] and not context.cluster.faults.active
 
 

@@ -18,10 +18,9 @@ from fenceline.faults.node import has_rebooted_during, is_up_after_boot, lost_po
 from fenceline.faults.parameters import DrbdResource
 from fenceline.faults.step_text import StepText
 from fenceline.model import common_impacts
-from fenceline.model.event import DrbdConnection, DrbdDisk, DrbdHandler, DrbdRole, Event
+from fenceline.model.event import DrbdConnection, DrbdDisk, DrbdRole, Event, is_split_brain
 from fenceline.model.impact import Impact
 from fenceline.storage.drbd import resources as drbd
-from fenceline.storage.drbd.judging.split_brain import SPLIT_BRAIN
 from fenceline.storage.drbd.kind import DrbdKind
 from fenceline.storage.drbd.model import Drbd
 
@@ -79,7 +78,7 @@ def is_in_sync(cluster: ClusterHandle, resource: str) -> bool:
 
 def reports_split_brain(resource: str) -> Callable[[Event], bool]:
     """Return a predicate for the events in which DRBD reports a split brain of ``resource``."""
-    return lambda event: isinstance(event, DrbdHandler) and event.resource == resource and event.helper in SPLIT_BRAIN
+    return lambda event: is_split_brain(event) and event.resource == resource
 
 
 def repair_split_brain(cluster: ClusterHandle, resource: str, victim: str) -> None:

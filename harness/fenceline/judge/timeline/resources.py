@@ -10,6 +10,7 @@ from fenceline.model.storage import storage_kinds_in
 from fenceline.model.topology import Resource, Service, Topology
 
 _START_PHRASES = {"mount": "mounted {}", "address": "took {}", "listen": "opened port {}", "primary": "promoted {}"}
+_NOUNS = {"mount": "the mount of {}", "address": "the address {}", "listen": "the daemon on port {}"}
 
 
 def resource_key(resource: Resource) -> Key | None:
@@ -98,6 +99,11 @@ def serves_clients(service: Service) -> bool:
     if service.is_probed is not None:
         return service.is_probed
     return (service.vip is not None or service.active == "all") and service.port is not None
+
+
+def describe_resource(key: Key) -> str:
+    """Name the resource ``key`` for a message, such as "the mount of /srv/www"."""
+    return _NOUNS[key[0]].format(key[1])
 
 
 def describe_start(key: Key) -> str:

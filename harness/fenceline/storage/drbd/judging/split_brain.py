@@ -8,11 +8,9 @@ from fenceline.core.clock import SECOND
 from fenceline.judge.check_results import Tally
 from fenceline.judge.registry import invariant
 from fenceline.judge.timeline.history import History
-from fenceline.model.event import Drbd
+from fenceline.model.event import Drbd, is_split_brain
 from fenceline.model.verdict import CheckResult, Harm, Verdict
 
-#: The handlers that DRBD calls when two replicas with diverged data connect.
-SPLIT_BRAIN = frozenset({"initial-split-brain", "split-brain"})
 #: The disk states of a replica that cannot be the newest: its resync did not finish, or its peer continued without it.
 _STALE = frozenset({"Inconsistent", "Outdated"})
 #: The disk and connection events of one state change are reported within this time of each other.
@@ -39,7 +37,7 @@ def no_split_brain(history: History) -> CheckResult:
     tally, names = Tally("no split brain"), [drbd.name for drbd in history.topology.storage.drbd]
     for name in names:
         events = [event for event in history.of(Drbd) if event.resource == name]
-        if reports := [event for event in events if event.helper in SPLIT_BRAIN]:
+        if reports := [event for event in events if is_split_brain(event)]:
             nodes = " and ".join(sorted({report.node for report in reports}))
             reason = f"the replicas of {name} had diverged when they connected at {history.at(reports[0].t_ns)}"
             tally.fail(reports[0].t_ns, f"{reason}, as DRBD on {nodes} reports", *reports, kind="split-brain")

@@ -1,0 +1,89 @@
+"""The one place that decides whether an expectation was met, and the check of a scenario's steps."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+
+from fenceline.core.clock import SECOND
+from fenceline.judge.check_results import Tally, judge_duration
+from fenceline.judge.expectations.predicates import PREDICATES, Mode, Observation
+from fenceline.judge.timeline.history import History, first, once_per_run
+from fenceline.judge.timeline.intervals import Span
+from fenceline.model.event import Expectation, Step
+from fenceline.model.verdict import CheckResult, Verdict
+
+
+@dataclass(frozen=True, slots=True)
+class Outcome:
+    """The ``verdict`` on one expectation: PASS, FAIL or UNKNOWN. The ``message`` says what it counted from."""
+
+    verdict: Verdict
+    message: str
+    observation: Observation
+
+
+def decide(history: History, expectation: Expectation) -> Outcome:
+    """Return whether ``history`` meets ``expectation``.
+
+    Raises:
+        KeyError: If there is no such predicate.
+    """
+    predicate = PREDICATES[expectation.predicate]
+    seen = predicate.observe(history, expectation, **expectation.arguments)
+    origin, detail = f'"{expectation.since}"', seen.detail and f"; {seen.detail}"
+    if seen.doubt:
+        return Outcome(Verdict.UNKNOWN, f"{seen.what}: {seen.doubt}", seen)
+    taken = Span(expectation.since_ns, expectation.t_ns if seen.at_ns is None else seen.at_ns)
+    if predicate.mode is not Mode.EVENTUALLY:
+        if seen.at_ns is None:
+            return Outcome(Verdict.PASS, f"{seen.what}, for {taken.seconds:.1f} s from {origin}", seen)
+        is_dated = expectation.since_ns <= seen.at_ns < expectation.t_ns
+        when = f"{taken.seconds:.1f} s after" if is_dated else "counted from"
+        return Outcome(Verdict.FAIL, f"{seen.detail} ({when} {origin})", seen)
+    if seen.at_ns is not None and (expectation.seconds is None or taken.seconds <= expectation.seconds):
+        return Outcome(Verdict.PASS, f"{seen.what}: {taken.seconds:.2f} s after {origin}", seen)
+    if expectation.seconds is None:
+        return Outcome(Verdict.FAIL, f"expected {seen.what}{detail} ({taken.seconds:.1f} s after {origin})", seen)
+    verdict, remark = judge_duration(history, [taken], expectation.seconds, seen.error_ns / SECOND)
+    message = f"{seen.what}: not within {expectation.seconds:g} s of {origin}"
+    message += "" if seen.at_ns is None else f", but after {taken.seconds:.1f} s"
+    message += remark + detail
+    if expectation.later_action:
+        message += f'. The last action was "{expectation.later_action}": to choose one, add `, counted from "WORDS"`'
+    return Outcome(Verdict.UNKNOWN if verdict is Verdict.PASS else verdict, message, seen)
+
+
+@once_per_run
+def outcomes(history: History) -> list[tuple[Expectation, Outcome]]:
+    """Return each expectation in the log with its outcome."""
+    return [(expectation, decide(history, expectation)) for expectation in history.of(Expectation)]
+
+
+def check_steps(history: History) -> CheckResult:
+    """Check the scenario's expectations, and the assertions of the user's own code.
+
+    A step gives up when the log so far fails its expectation. If the closed log meets it after all, the run is UNKNOWN,
+    because the rest of the scenario did not run.
+    """
+    tally, steps = Tally("steps"), history.of(Step)
+    for expectation, outcome in outcomes(history):
+        end = first(step for step in steps if step.expectation == expectation.id)
+        evidence = (end, expectation) if end and end.harm else (expectation,)
+        if outcome.verdict is Verdict.FAIL:
+            reason = f'"{expectation.text}" failed at {history.at(expectation.t_ns)}: {outcome.message}'
+            tally.fail(expectation.t_ns, reason, *evidence, kind="failed")
+        elif outcome.verdict is Verdict.UNKNOWN:
+            tally.add(Verdict.UNKNOWN, expectation.t_ns, f'"{expectation.text}": {outcome.message}', *evidence)
+        elif end:
+            reason = f'"{expectation.text}" was met, but the evidence came after the step had ended the scenario'
+            tally.add(Verdict.UNKNOWN, end.t_ns, reason, end)
+    decided = {expectation.id for expectation in history.of(Expectation)}
+    for step in (step for step in steps if step.expectation not in decided):
+        if step.status == "failed":
+            reason = f'"{step.text}" failed at {history.at(step.t_ns)}: {step.error or "no error given"}'
+            tally.fail(step.t_ns, reason, step, kind="failed")
+        elif step.status == "undecided":
+            tally.add(Verdict.UNKNOWN, step.t_ns, f'"{step.text}": {step.error}', step)
+    passed = sum(step.status == "passed" for step in steps)
+    messages = [f"{passed} steps passed"] * bool(passed) + [outcome.message for _, outcome in outcomes(history)]
+    return tally.result("; ".join(messages), otherwise="the run had no steps")

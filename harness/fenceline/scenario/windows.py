@@ -1,0 +1,141 @@
+"""Where the window of an expectation starts.
+
+It starts at the first action since the previous Then step. Waits, commands alone, scheduled steps and the end of a
+timed fault start no new window. The scenario can name another step. The cluster's behaviour has no part in this.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import re
+from collections.abc import Iterator
+from dataclasses import dataclass, replace
+from enum import Enum, auto
+
+from fenceline.core.errors import FaultError
+from fenceline.observe.log import EventLog
+from fenceline.scenario.anchors import IS_ANCHORED
+
+
+class Change(Enum):
+    """What a step did to the cluster."""
+
+    FAULT = auto()
+    HEAL = auto()
+    COMMAND = auto()  # it may only have looked
+
+
+@dataclass(frozen=True)
+class Action:
+    """A ``change`` that the step ``text`` made from ``start_ns`` to ``end_ns``."""
+
+    text: str
+    start_ns: int
+    end_ns: int
+    change: Change | None = None
+
+
+@dataclass(frozen=True)
+class Window:
+    """The fields of an ``Expectation`` that place it in the scenario."""
+
+    since: str
+    since_ns: int
+    earliest_ns: int
+    acted_ns: int
+    later_action: str = ""
+
+
+class Windows:
+    """The actions of a scenario. Times are nanoseconds on the clock of ``log``."""
+
+    def __init__(self, log: EventLog) -> None:
+        self._log = log
+        self._kind = self._text = ""
+        self._named: Action | None = None
+        self.restart()
+
+    def restart(self) -> None:
+        """Forget all steps so far: the cluster is ready now."""
+        now_ns = self._log.clock.now_ns()
+        self._start = Action("the start of the scenario", now_ns, now_ns)
+        #: The actions between two Then steps. Those of the Given steps are a group too.
+        self._groups: list[list[Action]] = [[]]
+        self._first_when: int | None = None  # the index of the first group after the Given steps
+        #: Each Given or When step at its last healing, or else at its first action, or else at its end.
+        self._steps: list[Action] = []
+        self._has_acted = False
+
+    def begin_step(self, kind: str, text: str) -> None:
+        """Note the start of a step of ``kind``: given, when, then, or "" for that of the step before."""
+        if kind == "when" and self._first_when is None:
+            self.close_group()
+            self._first_when = len(self._groups) - 1
+        self._kind, self._has_acted = kind or self._kind, False
+        self._text = re.sub(r"^(Given|When|Then|And|But|\*) ", "", text)
+
+    def end_step(self) -> None:
+        """Note the end of the step."""
+        if not self._has_acted and self._kind != "then":
+            self._steps.append(Action(self._text, now_ns := self._log.clock.now_ns(), now_ns))
+
+    @contextlib.contextmanager
+    def acting(self, change: Change) -> Iterator[None]:
+        """Note the block as an action of the current step."""
+        start_ns = self._log.clock.now_ns()
+        yield
+        if not IS_ANCHORED.get():
+            self._groups[-1].append(action := Action(self._text, start_ns, self._log.clock.now_ns(), change))
+            if not self._has_acted:
+                self._steps.append(action)
+            elif change is Change.HEAL:
+                self._steps[-1] = action
+            self._has_acted = True
+
+    def close_group(self) -> None:
+        """Note that the scenario has expected something, so that its next fault or healing starts a new window."""
+        if self._groups[-1]:
+            self._groups.append([])
+
+    @property
+    def last_action(self) -> Action:
+        """The latest action of any kind. When steps that wait for something look back to it."""
+        return next((group[-1] for group in reversed(self._groups) if group), self._start)
+
+    @contextlib.contextmanager
+    def counting_from(self, origin: str | Action) -> Iterator[None]:
+        """Start the windows in the block at an action, or at the last step whose text contains the words ``origin``.
+
+        Raises:
+            FaultError: If there is no such step.
+        """
+        if isinstance(words := origin, str):
+            if not (steps := [step for step in self._steps if words.lower() in step.text.lower()]):
+                raise FaultError(f"no earlier Given or When step contains {words!r}, so nothing can count from it")
+            origin = steps[-1]
+        assert isinstance(origin, Action)
+        outer, self._named = self._named, origin
+        try:
+            yield
+        finally:
+            self._named = outer
+
+    def current(self) -> Window:
+        """Return the window of an expectation that is made now."""
+        with_faults = [group for group in self._groups if _faults_and_heals(group)]
+        # Without any fault or healing, the first command is the only cause that there can be.
+        with_commands = [group for group in self._groups[self._first_when :] + self._groups if group]
+        group = [*with_faults[-1:], *with_commands, [self._start]][0]
+        actions = _faults_and_heals(group) or group[:1]
+        acted_ns = actions[-1].end_ns
+        if named := self._named:
+            return Window(named.text, named.start_ns, named.start_ns, max(acted_ns, named.end_ns))
+        # What happened before the last fault is no reaction to it.
+        cause = next((action for action in reversed(actions) if action.change is Change.FAULT), actions[0])
+        window = Window(group[0].text, group[0].start_ns, cause.start_ns, acted_ns)
+        last = next((step for step in reversed(self._steps) if step.change), None)
+        return replace(window, later_action=last.text) if last and last.text != window.since else window
+
+
+def _faults_and_heals(actions: list[Action]) -> list[Action]:
+    return [action for action in actions if action.change in (Change.FAULT, Change.HEAL)]
