@@ -36,25 +36,9 @@ def as_many_dropped_as_tolerated(context: ScenarioContext, network: str) -> None
 @injects("partition")
 def split_at_random(context: ScenarioContext, network: str, seed: str, seconds: str) -> None:
     topology = context.cluster.topology
-    context.faults.inject(
-        "partition",
-        groups=shapes.random_groups(topology.cluster_nodes, int(seed)),
-        networks=networks(topology, network),
-    )
-    context.clock.sleep(float(seconds))
-    context.faults.heal("partition")
-
-
-@when(phrase(r"the <network> of <node> is cut for <seconds>"))
-@injects("network-cut")
-def cut_for_a_while(context: ScenarioContext, network: str, node: str, seconds: str) -> None:
-    """Cut the network briefly, as while a bond fails over or a cable is replugged."""
-    cables = {"node": context.node(node), "networks": networks(context.cluster.topology, network)}
-    start_s = context.clock.now()
-    context.faults.inject("network-cut", **cables)
-    # confirming the fault has used part of the time
-    context.clock.sleep(max(0.0, start_s + float(seconds) - context.clock.now()))
-    context.faults.heal("network-cut", **cables)
+    groups = shapes.random_groups(topology.cluster_nodes, int(seed))
+    with context.faults.lasting(float(seconds)):
+        context.faults.inject("partition", groups=groups, networks=networks(topology, network))
 
 
 @when("the cluster software is stopped on one node after the other")
@@ -116,7 +100,7 @@ def _fault_parameters(context: ScenarioContext, fault: str, parameters: str) -> 
     return resolve_roles(fault, arguments, context.node)
 
 
-@when(phrase(r'the fault "(?P<fault>[^"]+)" is injected with (?P<parameters>\S+=.+|\'.+)'))
+@when(phrase(r'the fault "(?P<fault>[^"]+)" is injected with (?P<parameters>(?!.*\sfor\s\d)\S+=.+|\'.+)'))
 @plans(lambda context, texts: [make_fault(texts["fault"], **_fault_parameters(context, **texts))])
 def fault_is_injected(context: ScenarioContext, fault: str, parameters: str) -> None:
     """Inject a fault with parameters written as for ``fenceline fault inject``, if none of its own steps can express

@@ -11,7 +11,8 @@ import string
 from collections.abc import Callable, Iterator
 from typing import Any, cast
 
-from fenceline.api.step_parsers import SynonymParser
+from pytest_bdd import parsers
+
 from fenceline.api.step_patterns import NUMBER, given, networks, placeholder_pattern, when
 from fenceline.core.errors import FaultError
 from fenceline.faults import FAULTS, Fault
@@ -247,4 +248,4 @@ def fault_steps() -> Iterator[tuple[str, str, Callable[..., None]]]:
 
 
 for _kind, _pattern, _function in fault_steps():  # pytest-bdd finds steps in the module's namespace
-    _DECORATORS[_kind](SynonymParser(_pattern))(_function)
+    _DECORATORS[_kind](parsers.re(_pattern))(_function)

@@ -6,12 +6,10 @@ A moment is a named event, such as "fencing starts". ``fenceline.scenario.anchor
 from __future__ import annotations
 
 from collections.abc import Callable
+from functools import partial
 from typing import Any
 
-from pytest_bdd.steps import step_function_context_registry
-
 from fenceline.api.step_patterns import given, phrase, when
-from fenceline.core.errors import FaultError
 from fenceline.scenario.context import ScenarioContext
 from fenceline.scenario.sweep_step import arm_sweep
 
@@ -22,11 +20,7 @@ def step_for(context: ScenarioContext, text: str) -> Callable[[], Any]:
     Raises:
         FaultError: If no step definition matches.
     """
-    for definition in step_function_context_registry.values():
-        if definition.type == "when" and definition.parser.is_matching(text):
-            arguments = definition.parser.parse_arguments(text) or {}
-            return lambda: definition.step_func(context, **arguments)
-    raise FaultError(f"no step matches: When {text}")
+    return partial(context.read_step("when", text).run, context)
 
 
 @given(phrase(r"(?P<delay>\d+) ms after (?P<moment>[^:]+): (?P<step_text>.+)"))

@@ -33,7 +33,7 @@ from fenceline.core.project import KEEP_DAYS_INI
 from fenceline.core.repetition import REPETITION_PARAMETER, repetition_seed
 from fenceline.machines.supported_host import platform_problem, require_supported_host
 from fenceline.model.verdict import Verdict
-from fenceline.scenario.feature_file import FeatureFile, collect, group_by_cluster, steps_of
+from fenceline.scenario.feature_file import FeatureFile, collect, group_by_cluster, steps_of, use_standard_texts
 from fenceline.scenario.gates import Gate, GateChecker, gates_of, option_gates
 from fenceline.scenario.names import (
     CONTEXT_FIXTURE,
@@ -48,6 +48,7 @@ from fenceline.scenario.names import (
     parameter_markers,
     repetition_of,
     title_of,
+    written_text,
 )
 from fenceline.scenario.options import (
     ATTACH,
@@ -795,6 +796,7 @@ def pytest_bdd_before_scenario(request: pytest.FixtureRequest, scenario: Gherkin
             _check_fault_requirements(request.config, scenario)
         _show_file_name_again(request.config)
         request.getfixturevalue(CONTEXT_FIXTURE)
+    use_standard_texts(scenario.steps, project_of(request.config).topologies)
 
 
 def _show_file_name_again(config: pytest.Config) -> None:
@@ -838,7 +840,7 @@ def _check_fault_requirements(config: pytest.Config, scenario: GherkinScenario) 
     from fenceline.scenario.feature_checks import step_definitions
     from fenceline.scenario.step_requirements import faults_of
 
-    names = faults_of(scenario.steps, step_definitions())
+    names = faults_of(scenario.steps, step_definitions(), project_of(config).topologies)
     if not names:
         return
     environment = config.stash.get(_FAULT_ENVIRONMENT, None)
@@ -854,6 +856,13 @@ def _check_fault_requirements(config: pytest.Config, scenario: GherkinScenario) 
 def pytest_bdd_before_step(request: pytest.FixtureRequest, step: Step) -> None:
     if context := request.node.stash.get(_CONTEXT, None):
         context.steps.begin(step.type, _text_of(step))
+        if (reading := getattr(step, "reading", None)) and str(reading) != written_text(step):
+            context.progress(f"  read as: {reading}")
+
+
+def pytest_bdd_before_step_call(step: Step, step_func_args: dict[str, object]) -> None:
+    if reading := getattr(step, "reading", None):
+        step_func_args.update(reading.call_options)
 
 
 def pytest_bdd_after_step(request: pytest.FixtureRequest, step: Step) -> None:
@@ -872,4 +881,4 @@ def pytest_bdd_step_error(
 
 
 def _text_of(step: Step) -> str:
-    return f"{step.keyword} {step.name}".strip()
+    return f"{step.keyword} {written_text(step)}".strip()

@@ -79,6 +79,7 @@ _MODULE_TOPICS = {
     "cluster_fs": _CLUSTER_FS,
     "remote_nodes": _REMOTE,
     "failover": _SERVICES,
+    "everyday": _STATE,
     "ownership": _STATE,
     "commands": _COMMANDS,
 }

@@ -23,8 +23,7 @@ from fenceline.judge.registry import INVARIANTS
 from fenceline.model.event import E, Event, Expectation, LoggedLine, events_of
 from fenceline.model.verdict import Harm
 from fenceline.scenario.context import ScenarioContext
-from fenceline.scenario.feature_checks import is_fenceline_step, step_definitions
-from fenceline.scenario.step_requirements import argument_checker, detected_harm, matches, required_capabilities
+from fenceline.scenario.step_requirements import argument_checker, detected_harm, required_capabilities
 from fenceline.stacks.capabilities import missing_capabilities_reason
 
 P = ParamSpec("P")
@@ -179,15 +178,17 @@ class Scenario:
         __tracebackhide__ = True
         context, (keyword, _, rest) = self._started(), text.partition(" ")
         kind = keyword.lower()
-        definitions = filter(is_fenceline_step, step_definitions()) if kind in _KINDS else ()
-        definition = next((each for each in definitions if matches(each, kind, rest)), None)
-        with allure.step(text), context.steps.running(kind, text, definition and detected_harm(definition.step_func)):
-            if definition is None:
+        try:
+            if kind not in _KINDS:
                 raise FaultError(f"no step matches {text!r}: begin with Given, When or Then; see `fenceline steps`")
-            arguments = definition.parser.parse_arguments(rest) or {}
-            _require(context, required_capabilities(definition, rest))
-            argument_checker(definition)(context, arguments)
-            definition.step_func(context, **arguments)
+            reading = context.read_step(kind, rest)
+        except FaultError:
+            with allure.step(text), context.steps.running(kind, text):  # it counts even if the test catches it
+                raise
+        with allure.step(text), context.steps.running(kind, text, detected_harm(reading.definition.step_func)):
+            _require(context, required_capabilities(reading.definition, reading.text))
+            argument_checker(reading.definition)(context, reading.arguments)
+            reading.run(context)
 
     # -- expectations --
 

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import contextlib
 import functools
 import inspect
 import re
@@ -11,7 +12,6 @@ from typing import Any, Literal, cast
 import pytest_bdd
 from pytest_bdd import parsers
 
-from fenceline.api.step_parsers import SynonymParser, SynonymString
 from fenceline.core.errors import FaultError
 from fenceline.faults import FAULTS
 from fenceline.judge.registry import INVARIANTS
@@ -19,18 +19,16 @@ from fenceline.model.topology import Topology
 from fenceline.model.topology_fields import NetworkRole
 from fenceline.scenario.anchors import anchor_predicate
 from fenceline.scenario.feature_checks import readable_pattern
+from fenceline.scenario.grammar.tokens import WHOLE_NETWORK
+from fenceline.scenario.roles import ROLE
 
 #: A node, by role or name: "the active node", "the DC", "the node that serves \"web\" now", "node rs-01".
-NODE = (
-    r"(?P<node>the DC|the (?!cluster |surviving partition )[a-z][A-Za-z0-9 ]*?(?<! second)(?<! seconds)"
-    r"(?<! only)(?<! no longer)|the node that serves \"[^\"]+\" now"
-    r"|(?:the member with the connection to )?(?:the )?node \"?[A-Za-z0-9-]+\"?)"
-)
+NODE = rf'(?P<node>{ROLE}|(?:the member with the connection to )?(?:the )?node "?[A-Za-z0-9-]+"?)'
 NUMBER = r"\d+(?:\.\d+)?"
 SECONDS = rf"(?P<seconds>{NUMBER}) seconds?"
 SERVICE = r'"(?P<service>[^"]+)"'
-#: All networks of a role, or one by its name: "heartbeat network", "network \"ring-a\"".
-NETWORK = r'(?P<network>(?:heartbeat|service|storage|management) network|network "[^"]+")'
+#: All networks of a role, one by its name, or all: "heartbeat network", "network \"ring-a\"", "whole network".
+NETWORK = rf'(?P<network>(?:heartbeat|service|storage|management) network|network "[^"]+"|{WHOLE_NETWORK})'
 _PLACEHOLDERS = {
     "node": NODE,
     "other": NODE.replace("?P<node>", "?P<other>"),
@@ -54,7 +52,7 @@ def phrase(text: str) -> parsers.re:
     """
     for placeholder, pattern in _PLACEHOLDERS.items():
         text = text.replace(f"<{placeholder}>", pattern)
-    return SynonymParser(text + "$")
+    return parsers.re(text + "$")
 
 
 def display_pattern(pattern: str) -> str:
@@ -75,16 +73,19 @@ def _with_context_fixture(function: Callable[..., Any]) -> Callable[..., Any]:
     """Wrap a step function so that its first parameter receives the scenario context.
 
     pytest-bdd passes fixtures by parameter name, in a namespace that all plug-ins and the user's project share. The
-    fixture therefore has a prefixed name, which step functions need not repeat.
+    fixture therefore has a prefixed name, which step functions need not repeat. ``fenceline_clause`` applies a clause
+    of the step's text, such as "for 5 seconds" (see ``Reading``).
     """
     signature = inspect.signature(function)
     context, *others = signature.parameters.values()
 
     @functools.wraps(function)
-    def step(fenceline_context: Any, *args: Any, **kwargs: Any) -> Any:
+    def step(fenceline_context: Any, *args: Any, fenceline_clause: Any = contextlib.nullcontext, **kwargs: Any) -> Any:
         __tracebackhide__ = True
-        return function(fenceline_context, *args, **kwargs)
+        with fenceline_clause(fenceline_context):
+            return function(fenceline_context, *args, **kwargs)
 
+    vars(step)["takes_clauses"] = True
     vars(step)["__signature__"] = signature.replace(parameters=[context.replace(name="fenceline_context"), *others])
     return step
 
@@ -138,8 +139,7 @@ def step_decorator(
             vars(pattern)["display"] = display_pattern(pattern.regex.pattern)  # the readable form, for lists of steps
         if not hasattr(function, "check_arguments"):
             vars(function)["check_arguments"] = _argument_checker(pattern)
-        parser = SynonymString(pattern) if isinstance(pattern, str) else pattern
-        pytest_bdd.step(parser, keyword, stacklevel=stacklevel)(_with_context_fixture(function))
+        pytest_bdd.step(pattern, keyword, stacklevel=stacklevel)(_with_context_fixture(function))
         return function
 
     return register
@@ -180,11 +180,13 @@ def optional_seconds(text: str | None) -> float | None:
 
 
 def networks(topology: Topology, text: str) -> tuple[str, ...]:
-    """Return the networks that a step names, by role ("heartbeat network") or by name ('network "ring-a"').
+    """Return the networks that a step names with the placeholder ``NETWORK``.
 
     Raises:
         FaultError: If there are none.
     """
+    if text == WHOLE_NETWORK:
+        return tuple(topology.networks)
     named = re.fullmatch(r'network "([^"]+)"', text)
     matching = (
         tuple(network for network in topology.networks if network == named[1])

@@ -419,7 +419,8 @@ def _scenario_of(item: pytest.Item) -> Any:
 
 
 def _title(step: Any) -> str:
-    return f"{step.keyword} {step.name}".strip()
+    # While a scenario runs, the name of a step is the text of its definition.
+    return f"{step.keyword} {getattr(step, 'written', step.name)}".strip()
 
 
 def _prepend_reason(result: TestResult, reason: str) -> None:

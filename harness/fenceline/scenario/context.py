@@ -22,8 +22,11 @@ from fenceline.provision.on_demand import provisioned
 from fenceline.scenario.anchors import Anchors
 from fenceline.scenario.ending import heal_and_recover, reason_to_skip_recovery, settle, wait_while_pending
 from fenceline.scenario.faults import ScenarioFaults
+from fenceline.scenario.feature_checks import step_definitions
+from fenceline.scenario.grammar.reader import Reading, StepReader
+from fenceline.scenario.grammar.tokens import Names
 from fenceline.scenario.interim_judge import InterimJudge
-from fenceline.scenario.names import SECOND_TOPOLOGY
+from fenceline.scenario.names import SECOND_TOPOLOGY, is_fenceline_step
 from fenceline.scenario.pool import ClusterPool
 from fenceline.scenario.reference_times import ReferenceTimes
 from fenceline.scenario.roles import THE_DC, assign_roles, resolve_node
@@ -148,6 +151,15 @@ class ScenarioContext:
     def has_cluster(self) -> bool:
         """Whether a cluster was brought up."""
         return self._cluster is not None
+
+    def read_step(self, kind: str, text: str) -> Reading:
+        """Return what a step of ``kind`` (given, when or then) means on this cluster.
+
+        Raises:
+            FaultError: If it means no definition, or more than one.
+        """
+        definitions = list(filter(is_fenceline_step, step_definitions()))
+        return StepReader(definitions, lambda: Names.of(self.cluster.topology)).read(kind, text)
 
     def progress(self, line: str) -> None:
         """Show a line of progress."""
@@ -346,6 +358,10 @@ class ScenarioContext:
         """Return assertions that count from ``begin_ns``."""
         # Not ``self.cluster``, which raises: some assertions only read the log.
         return TimedAssertions(self.run.log, cast(Cluster, self._cluster), begin_ns)
+
+    def counting_from(self, words: str) -> contextlib.AbstractContextManager[None]:
+        """Start the windows of the block's assertions at the earlier step whose text contains ``words``."""
+        raise FaultError(f'a step cannot count from "{words}" yet')
 
     def expect_event_since_last_action(self, predicate: Callable[[Event], bool], within_s: float, what: str) -> Event:
         """Assert that a matching event occurs in time, during or after the last action's step, and return it."""

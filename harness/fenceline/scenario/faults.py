@@ -2,19 +2,22 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
-from contextlib import suppress
+from collections.abc import Iterator, Mapping, Sequence
+from contextlib import contextmanager, suppress
+from contextvars import ContextVar
 from typing import Any
 
 from fenceline.core.errors import ClusterError, FaultError, Timeout
 from fenceline.faults import FAULTS, ActiveFault, duration_of, make_fault
 from fenceline.judge.timeline.history import History
 from fenceline.judge.timeline.impairment import impact_at
-from fenceline.judge.timeline.intervals import FOREVER
+from fenceline.judge.timeline.intervals import FOREVER, to_ns
 
 #: Nanoseconds for which the set of lost nodes is cached.
 _LOST_CACHE_NS = 300_000_000
 _NEXT_RECORD_S = 1.0
+#: (seconds, the faults injected so far) of the enclosing ``lasting``. A scheduled step may inject others meanwhile.
+_LASTING: ContextVar[tuple[float, list[ActiveFault]] | None] = ContextVar("lasting", default=None)
 
 
 class ScenarioFaults:
@@ -24,6 +27,7 @@ class ScenarioFaults:
         self._context = context
         self._lost: frozenset[str] = frozenset()
         self._lost_ns = 0
+        self._durations_s: dict[int, float] = {}  # by the fault's id; healed faults remain
 
     def inject(self, name: str, **parameters: Any) -> ActiveFault:
         """Inject a fault and wait for its confirmation."""
@@ -35,7 +39,24 @@ class ScenarioFaults:
             with suppress(Timeout):
                 cluster.append_client.wait_acknowledged(_NEXT_RECORD_S)
         self._context.moments.mark_fault()
-        return cluster.faults.inject(fault)
+        active = cluster.faults.inject(fault)
+        if lasting := _LASTING.get():
+            self._durations_s[active.id] = lasting[0]
+            lasting[1].append(active)
+        elif (seconds := duration_of(fault)) is not None:
+            self._durations_s[active.id] = seconds
+        return active
+
+    @contextmanager
+    def lasting(self, seconds: float) -> Iterator[None]:
+        """Heal each fault that the block injects ``seconds`` after its injection, and wait for that."""
+        injected: list[ActiveFault] = []
+        token = _LASTING.set((seconds, injected))
+        try:
+            yield
+        finally:
+            _LASTING.reset(token)
+        self.end_timed(injected)
 
     def heal(self, name: str, **parameters: Any) -> None:
         """Heal the active faults that are called ``name`` and have these ``parameters``.
@@ -84,20 +105,29 @@ class ScenarioFaults:
         self._context.moments.mark_healing(start_ns)
 
     def wait_for_timed_faults(self) -> None:
-        """Wait until the active faults that have a duration have ended, and heal what they leave behind.
+        """Wait until the faults that have a duration have ended, if they have not yet.
 
         Raises:
-            ClusterError: If no active fault has a duration.
+            FaultError: If no fault so far had a duration.
+            FencelineError: If a fault could not be healed.
+        """
+        if not self._durations_s:
+            raise FaultError("no fault so far has a duration, so none is over by itself")
+        self.end_timed([active for active in self._context.cluster.faults.active if active.id in self._durations_s])
+
+    def end_timed(self, timed: Sequence[ActiveFault]) -> None:
+        """Heal each of the ``timed`` faults when its duration, counted from its injection, is over.
+
+        Raises:
             FencelineError: If a fault could not be healed.
         """
         cluster, start_ns = self._context.cluster, self._context.clock.now_ns()
-        timed = [active for active in cluster.faults.active if duration_of(active.fault) is not None]
-        if not timed:
-            raise ClusterError("no active fault ends by itself")
-        for active in timed:
-            cluster.clock.sleep(duration_of(active.fault) - (cluster.clock.now_ns() - active.begun_ns) / 1e9)
+        ends_ns = {active.id: active.begun_ns + to_ns(self._durations_s[active.id]) for active in timed}
+        for active in sorted(timed, key=lambda active: ends_ns[active.id]):
+            cluster.clock.sleep(max(0, ends_ns[active.id] - cluster.clock.now_ns()) / 1e9)
             cluster.faults.heal(active)
-        self._context.moments.mark_healing(start_ns)
+        if timed:
+            self._context.moments.mark_healing(start_ns)
 
     def is_lost(self, node: str | None) -> bool:
         """Return whether ``node`` is lost: the active faults take it out of the cluster, so it must not run services.

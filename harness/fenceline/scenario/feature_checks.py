@@ -5,11 +5,8 @@ In this module a ``definition`` is pytest-bdd's ``StepFunctionContext``.
 
 from __future__ import annotations
 
-import difflib
-import inspect
-import itertools
 import re
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Iterator, Sequence
 from pathlib import Path
 from typing import Any
 
@@ -17,29 +14,18 @@ from pytest_bdd.gherkin_parser import get_gherkin_document
 from pytest_bdd.parser import Feature
 from pytest_bdd.steps import step_function_context_registry
 
-from fenceline.core.places import documentation
 from fenceline.core.registry import modules
-from fenceline.core.spelling import similar_words
+from fenceline.model.load import TopologyError
 from fenceline.scenario.gates import Gate
-from fenceline.scenario.names import CONTEXT_FIXTURE, REPEAT, REPEAT_TAG, slug
-from fenceline.scenario.step_requirements import capability_problems, matches, step_texts
-from fenceline.scenario.step_synonyms import SYNONYMS, equivalent_steps
-
-_MIN_SIMILARITY = 0.6  # the similarity from which a step is suggested
-_PREFIX_SIMILARITY = 0.9  # the similarity given to a step that starts with the unknown text
-#: The hint if no step is similar.
-_NO_SUGGESTION = f"\n    list of all steps: `fenceline steps [WORD]`, or {documentation('reference/steps.md')}"
+from fenceline.scenario.grammar.reader import UnreadableStep
+from fenceline.scenario.names import REPEAT, REPEAT_TAG, is_fenceline_step, slug
+from fenceline.scenario.step_requirements import capability_problems, reader_for, readings_of
 
 
 def step_definitions() -> list:
     """Return all step definitions that pytest-bdd knows."""
     modules("step")
     return list({id(definition): definition for definition in step_function_context_registry.values()}.values())
-
-
-def is_fenceline_step(definition: Any) -> bool:
-    """Return whether the step ``definition`` is a Fenceline step, which means that it takes the scenario context."""
-    return CONTEXT_FIXTURE in inspect.signature(definition.step_func).parameters
 
 
 def has_fenceline_step(path: Path) -> bool:
@@ -62,7 +48,7 @@ def feature_problems(path: Path, feature: Any, project_folders: Sequence[Path]) 
     ``project_folders`` are the project's topology folders.
     """
     definitions = step_definitions()
-    problems = [*title_problems(path), *tag_problems(path, feature), *step_problems(path, feature)]
+    problems = [*title_problems(path), *tag_problems(path, feature), *step_problems(path, feature, project_folders)]
     return problems or list(capability_problems(path, feature, definitions, project_folders))
 
 
@@ -114,102 +100,21 @@ def choices(definition: Any) -> dict[str, list[str]]:
     return {name.upper(): values.split("|") for name, values in groups}
 
 
-def similar_steps(kind: str, text: str, definitions: Iterable[Any]) -> list[str]:
-    """Return up to three steps that are most similar to ``text``, best first, each with its keyword.
-
-    Steps of the same ``kind`` are preferred. If ``text`` only lacks the word ``node`` before a node's name, return the
-    corrected text instead.
-    """
-    definitions = list(definitions)
-    same_kind = [definition for definition in definitions if definition.type in (None, kind)]
-    if (corrected := _with_node_inserted(text, same_kind)) is not None:
-        return [f"{kind.capitalize()} {corrected}"]
-    scores: dict[str, float] = {}
-    wanted = _without_arguments(text)
-    equivalents = equivalent_steps(wanted)
-    for definition in definitions:
-        if definition.type in (None, "given", "when", "then"):
-            step_text = display_text(definition)
-            existing = _without_arguments(step_text)
-            similarity = difflib.SequenceMatcher(None, wanted, existing, autojunk=False).ratio()
-            if existing.startswith(f"{wanted} "):
-                similarity = max(similarity, _PREFIX_SIMILARITY)  # the text is right but incomplete
-            if existing in equivalents:
-                similarity = 1.5  # a known paraphrase outranks every merely similar text
-            if definition.parser.is_matching(text):
-                similarity = 2.0  # the text is right but has the wrong keyword
-            if similarity >= _MIN_SIMILARITY and is_fenceline_step(definition):
-                suggestion = f"{(definition.type or kind).capitalize()} {step_text}"
-                scores[suggestion] = similarity + (0.1 if definition.type in (None, kind) else 0.0)
-    return sorted(scores, key=lambda candidate: (-scores[candidate], candidate))[:3]
-
-
-def _with_node_inserted(text: str, definitions: Iterable[Any]) -> str | None:
-    """Return ``text`` with ``node`` inserted before one or two words so that a step matches, or None."""
-    word_starts = [match.start() for match in re.finditer(r"(?<!\S)(?<!node )[\w-]+", text)]
-    for positions in (*itertools.combinations(word_starts, 1), *itertools.combinations(word_starts, 2)):
-        candidate = text
-        for position in reversed(positions):
-            candidate = f"{candidate[:position]}node {candidate[position:]}"
-        if any(definition.parser.is_matching(candidate) for definition in definitions):
-            return candidate
-    return None
-
-
-def _misspelling_hint(kind: str, text: str, definitions: Sequence[Any]) -> str:
-    """Return a hint that names the misspelt words of ``text``, if correcting them makes it a step. Otherwise ""."""
-    wordings = [
-        *map(display_text, definitions),
-        *(pattern for pattern, _ in SYNONYMS.values()),
-        "active standby storage host",
-    ]
-    vocabulary = sorted(set(re.findall(r"[A-Za-z]{2,}", " ".join(wordings))))
-    pieces = re.split(r'("[^"]*"|[\w-]+)', text)
-    options = [
-        [*similar_words(piece, vocabulary, 0.65, count=2), piece]  # it may be a node's name
-        if piece.isalpha() and piece not in vocabulary
-        else [piece]
-        for piece in pieces
-    ]
-    for corrected in itertools.islice(itertools.product(*options), 27):
-        if any(matches(definition, kind, "".join(corrected)) for definition in definitions):
-            typos = (f'"{old}" should be "{new}"' for old, new in zip(pieces, corrected, strict=True) if old != new)
-            return f"\n    misspelt: {', '.join(typos)}"
-    return ""
-
-
-def _without_arguments(text: str) -> str:
-    """Return ``text`` with names, numbers and roles replaced by X."""
-    text = re.sub(r'(network )?"[^"]*"', "X", text)
-    text = re.sub(
-        r"\b(OTHER-NODE|NODE|the (DC|active node|(second )?standby|storage host|client|quorum device)|"
-        r"(the )?node [\w-]+)(?!\w)",
-        "X",
-        text,
-    )
-    text = re.sub(r"\b(heartbeat|service|storage|management) network\b|\b[A-Z]{2,}\b", "X", text)
-    return re.sub(r"\b(\d+(\.\d+)?|N) seconds?\b|\b\d+(\.\d+)?\b", "X", text)
-
-
-def step_problems(path: Path, feature: Feature) -> Iterator[str]:
-    """Yield a message for each step of ``feature`` that matches no definition, or more than one."""
+def step_problems(path: Path, feature: Feature, project_folders: Sequence[Path] = ()) -> Iterator[str]:
+    """Yield a message for each step of ``feature`` that means no definition, or more than one."""
     definitions = step_definitions()
     for template in feature.scenarios.values():
-        examples = [row for table in template.examples for row in table.as_contexts()] or [{}]
-        # a step without placeholders is the same in every row
-        steps = {(step.line_number, step.name): step for row in examples for step in template.render(row).steps}
-        if not steps:
+        if not template.steps:
             yield f"{path}:{template.line_number}: no steps, so nothing that could fail: {template.name}"
-        for step in steps.values():
-            for kind, text in step_texts(step, definitions):
-                matching = [definition for definition in definitions if matches(definition, kind, text)]
-                location = f"{path}:{step.line_number}"
-                if not matching:
-                    suggestions = "".join(
-                        f"\n    nearest: {suggestion}" for suggestion in similar_steps(kind, text, definitions)
-                    )
-                    hint = _misspelling_hint(kind, text, definitions) or suggestions or _NO_SUGGESTION
-                    yield f"{location}: unknown step: {kind.capitalize()} {text}{hint}"
-                elif len({definition.step_func for definition in matching}) > 1:
-                    names = ", ".join(sorted(definition.step_func.__name__ for definition in matching))
-                    yield f"{location}: ambiguous ({names}): {kind.capitalize()} {text}"
+        problems = []
+        for row in [row for table in template.examples for row in table.as_contexts()] or [{}]:
+            steps = template.render(row).steps
+            reader = reader_for(steps, definitions, project_folders)
+            for step in steps:
+                try:
+                    list(readings_of([step], reader))
+                except UnreadableStep as error:
+                    problems.append(f"{path}:{step.line_number}: {error.message}")
+                except TopologyError as error:
+                    problems.append(f"{path}:{template.line_number}: {error}")
+        yield from dict.fromkeys(problems)  # a step without placeholders is the same in every row

@@ -5,9 +5,10 @@ pytest loads the plugin in every project, so heavy modules are imported only whe
 
 from __future__ import annotations
 
+import contextlib
 import sys
 import types
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from itertools import groupby
 from pathlib import Path
 from types import MappingProxyType
@@ -64,6 +65,23 @@ def steps_of(item: pytest.Item) -> list[Any]:
         return []
     function = cast(pytest.Function, item)
     return item.parent.templates[function.originalname].render(example_row(function)).steps
+
+
+def use_standard_texts(steps: Sequence[Any], project_folders: Sequence[Path]) -> None:
+    """Rename the ``steps`` of a scenario that is about to run, so that pytest-bdd finds the definitions they mean.
+
+    Each step gets the attributes ``written`` and ``reading``. The scenarios of other test suites are left alone.
+    """
+    if not any(step.name.startswith('the topology "') for step in steps):
+        return
+    from fenceline.scenario.feature_checks import step_definitions
+    from fenceline.scenario.step_requirements import reader_for
+
+    reader = reader_for(steps, step_definitions(), project_folders)
+    for step in steps:
+        with contextlib.suppress(FencelineError):  # pytest-bdd resolves an override, and reports an unknown step
+            reading = reader.read(step.type, step.name)
+            vars(step).update(written=step.name, name=reading.text, reading=reading)
 
 
 def cluster_key(item: pytest.Item) -> tuple[str, str | None]:

@@ -30,7 +30,7 @@ from fenceline.scenario.gates import gates_of
 from fenceline.scenario.names import CONTEXT_FIXTURE, repetition_of
 from fenceline.scenario.options import option, project_of
 from fenceline.scenario.pool import ClusterPool
-from fenceline.scenario.step_requirements import matched_steps, topology_of
+from fenceline.scenario.step_requirements import reader_for, readings_of, topology_of
 
 #: The steps, fixtures and hooks of other packages may keep state, or check something when they end.
 _STATELESS_PACKAGES = (
@@ -152,7 +152,8 @@ def _can_fork(item: pytest.Item) -> bool:
         for name in (*cast(pytest.Function, item).fixturenames, CONTEXT_FIXTURE, "fenceline_pool")
         for definition in item.session._fixturemanager.getfixturedefs(name, item) or ()
     )
-    steps = (definition.step_func for *_, definition in matched_steps(steps_of(item), step_definitions()))
+    reader = reader_for(steps_of(item), step_definitions(), project_of(config).topologies)
+    steps = (reading.definition.step_func for _, reading in readings_of(steps_of(item), reader))
     hooks = (
         implementation.function
         for name, hook in vars(config.hook).items()

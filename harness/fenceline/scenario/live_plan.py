@@ -14,11 +14,13 @@ from fenceline.attach.settings import FILE
 from fenceline.core.errors import FencelineError
 from fenceline.core.paths import replace_file
 from fenceline.scenario.feature_checks import step_definitions
+from fenceline.scenario.grammar.reader import StepReader
+from fenceline.scenario.grammar.tokens import Names
 from fenceline.scenario.static_context import StaticContext
 from fenceline.scenario.step_requirements import (
     injected_faults,
-    matched_steps,
     planned_faults,
+    readings_of,
     required_capabilities,
     service_of,
 )
@@ -52,8 +54,9 @@ def plan_scenario(steps: Sequence[Any], cluster: AttachedCluster) -> LivePlan:
         return LivePlan(refusal=f"nothing would measure the downtime of {service}: set its probe in {FILE}")
     active = cluster.stack.state().owner(service) or topology.preferred_nodes(service)[0]
     context, plan, stopped = StaticContext(topology, service, active), LivePlan(), set[str]()
-    for step, _, text, definition in matched_steps(steps, step_definitions()):
-        plan.lines.append(f"{step.keyword} {text}")
+    for step, reading in readings_of(steps, StepReader(step_definitions(), lambda: Names.of(topology))):
+        text, definition = reading.text, reading.definition
+        plan.lines.append(f"{step.keyword} {reading}")
         try:
             faults = planned_faults(definition, context, text)
         except FencelineError as error:

@@ -2,8 +2,10 @@
 
 from __future__ import annotations
 
+import functools
+import inspect
 import re
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
 from typing import Any
 
 from fenceline.core.repetition import REPETITION_PARAMETER
@@ -23,6 +25,16 @@ SECOND_TOPOLOGY = "a scenario has one cluster, which is up already: remove one o
 def is_scenario(item: Any) -> bool:
     """Return whether pytest's ``item`` runs on a cluster, whether it is written in Gherkin or in Python."""
     return bool(item.get_closest_marker(FENCELINE)) or CONTEXT_FIXTURE in getattr(item, "fixturenames", ())
+
+
+def is_fenceline_step(definition: Any) -> bool:
+    """Return whether pytest-bdd's step ``definition`` is a Fenceline step: one that takes the scenario context."""
+    return _takes_context(definition.step_func)
+
+
+@functools.cache
+def _takes_context(function: Callable[..., Any]) -> bool:
+    return CONTEXT_FIXTURE in inspect.signature(function).parameters
 
 
 def parameter_markers(item: Any) -> list[Any]:
@@ -54,9 +66,9 @@ def repetition_of(item: Any) -> int | None:
 
 
 def title_of(item: Any) -> str:
-    """Return the title of a scenario: that in its feature file, or else its test id without the parameters."""
+    """Return a scenario's title with its Examples values filled in, or else its test id without the parameters."""
     template = getattr(item.parent, "templates", {}).get(item.originalname)
-    return str(template.name if template else item.nodeid.partition("[")[0])
+    return str(template.render(example_row(item)).name if template else item.nodeid.partition("[")[0])
 
 
 def example_row(item: Any) -> Mapping[str, str]:
@@ -64,6 +76,11 @@ def example_row(item: Any) -> Mapping[str, str]:
     parameters = getattr(getattr(item, "callspec", None), "params", {})
     own = {name: str(value) for name, value in parameters.items() if name != REPETITION_PARAMETER}
     return parameters.get("_pytest_bdd_example", own)
+
+
+def written_text(step: Any) -> str:
+    """Return the text of pytest-bdd's ``step`` as the feature file has it."""
+    return str(getattr(step, "written", step.name))
 
 
 def slug(text: str) -> str:

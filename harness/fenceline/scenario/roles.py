@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import difflib
 import re
 from collections.abc import Callable, Collection, Mapping
 
@@ -12,6 +11,12 @@ from fenceline.model.topology import Topology
 #: Pacemaker's Designated Controller. Only the running cluster knows which node it is.
 THE_DC = "the DC"
 _ORDINALS = ("first", "second", "third", "fourth")
+#: A regular expression for all roles that a topology may have. Its groups are not nested.
+ROLE = (
+    rf"{THE_DC}|the (?:{'|'.join(_ORDINALS)}) (?:node|standby|replica|real server)|the storage host(?: \d+)?"
+    r"|the (?:active node|node that holds the VIP|standby|primary|replica|client|quorum device)"
+    r'|the node that serves (?:"[^"]+" )?now'
+)
 
 
 def assign_roles(topology: Topology, service: str, active: str, synchronous: Collection[str] = ()) -> dict[str, str]:
@@ -50,7 +55,7 @@ def resolve_node(
 
     Args:
         text: A role, ``the node that serves now`` (or ``serves "SERVICE" now``), ``the member with the connection to
-            NODE``, or ``node NAME``.
+            NODE``, ``node NAME`` or ``NAME``.
         node_by_role: The assigned roles.
         topology: The cluster under test.
         serving: Returns the node that serves a service, or the scenario's service for None.
@@ -61,6 +66,8 @@ def resolve_node(
     """
     if text in node_by_role:
         return node_by_role[text]
+    if text == "the primary" and "the active node" in node_by_role:
+        return node_by_role["the active node"]
     serves = re.fullmatch(r'the node that serves (?:"([^"]+)" )?now', text)
     if serves:
         if serves[1] is not None and serves[1] not in topology.services:
@@ -69,11 +76,9 @@ def resolve_node(
     connected = re.fullmatch(r"the member with the connection to (.+)", text)
     if connected:
         return holder(resolve_node(connected[1], node_by_role, topology, serving, holder))
-    match = re.fullmatch(r'(?:the )?node "?([A-Za-z0-9-]+)"?', text)
+    match = re.fullmatch(r'(?:(?:the )?node )?"?([A-Za-z0-9-]+)"?', text)
     if match and match[1] in topology.nodes:
         return match[1]
-    if meant := difflib.get_close_matches(text, node_by_role, n=1, cutoff=0.9):
-        raise ClusterError(f"{text!r} is misspelt, and not a node of this topology; write {meant[0]!r}")
     raise ClusterError(
         f"{text!r} is not a node of this topology; use {', '.join(node_by_role)}, the node that serves now, or node "
         f"NAME with one of {', '.join(topology.nodes)}"

@@ -20,11 +20,14 @@ from fenceline.model.documents import parse_yaml
 from fenceline.model.load import TopologyError, load_with_overrides
 from fenceline.model.topology import Topology
 from fenceline.model.verdict import Harm
+from fenceline.scenario.grammar.reader import Reading, StepReader
+from fenceline.scenario.grammar.tokens import Names
 from fenceline.scenario.names import SECOND_TOPOLOGY
 from fenceline.scenario.roles import THE_DC
 from fenceline.scenario.static_context import StaticContext, static_contexts
 from fenceline.stacks.capabilities import missing_capabilities_reason
 
+FAULT_IS_OVER = "the fault is over"
 _GIVEN = re.compile(r'the topology "([^"]+)" is up and "([^"]+)" is answering(, with)?$')
 
 
@@ -110,34 +113,32 @@ def _mark(function: Any, name: str) -> Any:
     return ()
 
 
-def faults_of(steps: Iterable[Any], definitions: Iterable[Any]) -> list[str]:
+def faults_of(steps: Sequence[Any], definitions: Sequence[Any], project_folders: Sequence[Path] = ()) -> list[str]:
     """Return the names of the faults that a scenario's ``steps`` inject, including deferred ones."""
-    return [
-        name for _, _, _, definition in matched_steps(steps, tuple(definitions)) for name in injected_faults(definition)
-    ]
+    readings = readings_of(steps, reader_for(steps, definitions, project_folders))
+    return [name for _, reading in readings for name in injected_faults(reading.definition)]
 
 
-def matches(definition: Any, kind: str, text: str) -> bool:
-    """Return whether the step ``definition`` handles a step of ``kind`` with this ``text``."""
-    return definition.type in (None, kind) and definition.parser.is_matching(text)
+def reader_for(steps: Sequence[Any], definitions: Sequence[Any], project_folders: Sequence[Path] = ()) -> StepReader:
+    """Return the reader for a scenario's ``steps``. It raises ``TopologyError`` if it needs an invalid topology."""
+
+    def find_names() -> Names:
+        topology = topology_of(steps, project_folders)
+        return Names.of(topology) if topology else Names()
+
+    return StepReader(definitions, find_names)
 
 
-def matched_steps(steps: Iterable[Any], definitions: Sequence[Any]) -> Iterator[tuple[Any, str, str, Any]]:
-    """Yield (step, kind, text, definition) for each match of ``steps`` and of the steps that they defer."""
+def readings_of(steps: Iterable[Any], reader: StepReader) -> Iterator[tuple[Any, Reading]]:
+    """Yield (step, reading) for each of ``steps``, and for the When step that it defers in its argument ``step_text``.
+
+    Raises:
+        UnreadableStep: If a text means no definition, or more than one.
+    """
     for step in steps:
-        for kind, text in step_texts(step, definitions):
-            yield from ((step, kind, text, definition) for definition in definitions if matches(definition, kind, text))
-
-
-def step_texts(step: Any, definitions: Iterable[Any]) -> Iterator[tuple[str, str]]:
-    """Yield (kind, text) of ``step``, and of the When step that it defers in its argument ``step_text``, if any."""
-    yield step.type, step.name
-    for definition in definitions:
-        if matches(definition, step.type, step.name):
-            deferred = (definition.parser.parse_arguments(step.name) or {}).get("step_text")
-            if deferred is not None:
-                yield "when", deferred
-                return
+        yield step, (reading := reader.read(step.type, step.name))
+        if (deferred := reading.arguments.get("step_text")) is not None:
+            yield step, reader.read("when", deferred)
 
 
 def required_capabilities(definition: Any, text: str) -> tuple[str, ...]:
@@ -217,16 +218,36 @@ def _unknown_reference(definition: Any, text: str, contexts_by_active_node: Iter
     return problems[0] if problems else None
 
 
-def _all_injected_faults(matched: Iterable[tuple[Any, str, str, Any]]) -> frozenset[str] | None:
-    """Return all faults that a scenario injects, or None if it has a third-party step, which may inject anything."""
+def _all_injected_faults(readings: Iterable[Reading]) -> frozenset[str] | None:
+    """Return all faults that steps inject, or None if one is a third-party step, which may inject anything."""
     names: set[str] = set()
-    for _, kind, text, definition in matched:
-        if kind != "then" and not definition.step_func.__module__.startswith("fenceline.steps."):
+    for reading in readings:
+        if reading.kind != "then" and not reading.definition.step_func.__module__.startswith("fenceline.steps."):
             return None
-        # a generic step takes the fault's name as an argument
-        named = (definition.parser.parse_arguments(text) or {}).get("fault")
-        names |= {*injected_faults(definition), *([named] if named else [])}
+        named = reading.arguments.get("fault")  # a generic step takes the fault's name as an argument
+        names |= {*injected_faults(reading.definition), *([named] if named else [])}
     return frozenset(names)
+
+
+def _nothing_to_wait_for(reading: Reading, earlier: Sequence[Reading]) -> str | None:
+    """Return a message if ``reading`` waits for the end of a timed fault, and no ``earlier`` step injects one."""
+    from fenceline.faults import FAULTS
+
+    if reading.text != FAULT_IS_OVER or (faults := _all_injected_faults(earlier)) is None:
+        return None
+    has_duration = any(each.is_timed for each in earlier)
+    if has_duration or any(hasattr(FAULTS.get(name), "duration_s") for name in faults):
+        return None
+    return 'no earlier fault has a duration: add "for N seconds" to its step, or write: When all faults are healed'
+
+
+def _unclear_origin(reading: Reading, earlier: Iterable[Any]) -> str | None:
+    """Return a message unless exactly one of the ``earlier`` steps is the one that ``reading`` counts from."""
+    if reading.counted_from is None:
+        return None
+    count = sum(step.type != "then" and reading.counted_from.lower() in step.name.lower() for step in earlier)
+    message = f'"{reading.counted_from}" must be a part of exactly one earlier Given or When step, but {count} have it'
+    return None if count == 1 else message
 
 
 def _nothing_to_heal(definition: Any, faults: frozenset[str] | None) -> str | None:
@@ -238,13 +259,12 @@ def _nothing_to_heal(definition: Any, faults: frozenset[str] | None) -> str | No
 
 
 def capability_problems(
-    path: Path, feature: Any, definitions: Iterable[Any], project_folders: Sequence[Path] = ()
+    path: Path, feature: Any, definitions: Sequence[Any], project_folders: Sequence[Path] = ()
 ) -> Iterator[str]:
     """Yield a message for each invalid topology of ``feature``, and each step that its topology does not support.
 
     Every Examples row is checked. ``project_folders`` are the project's topology folders.
     """
-    definitions = tuple(definitions)
     for template in feature.scenarios.values():
         rows = [row for table in template.examples for row in table.as_contexts()] or [{}]
         for row in rows:
@@ -256,17 +276,29 @@ def capability_problems(
             except TopologyError as error:
                 yield f"{path}:{template.line_number}: {error}"
                 continue
-            if topology is None:
-                continue
-            candidates = static_contexts(topology, service_of(steps))
-            matched = list(matched_steps(steps, definitions))
-            faults = _all_injected_faults(matched)
-            for step, kind, text, definition in matched:
-                required = {*required_capabilities(definition, text), *_fault_capabilities(definition)}
-                problem = (
-                    missing_capabilities_reason(topology, required)
-                    or _unknown_reference(definition, text, candidates)
-                    or _nothing_to_heal(definition, faults)
-                )
-                if problem:
-                    yield f"{path}:{step.line_number}: {kind.capitalize()} {text}: {problem}"
+            yield from (
+                f"{path}:{step.line_number}: {reading.kind.capitalize()} {reading}: {problem}"
+                for step, reading, problem in _step_refusals(steps, topology, definitions)
+                if problem
+            )
+
+
+def _step_refusals(
+    steps: Sequence[Any], topology: Topology | None, definitions: Sequence[Any]
+) -> Iterator[tuple[Any, Reading, str | None]]:
+    """Yield (step, reading, why it cannot run in its scenario or None). ``topology`` is None if it is not yet known."""
+    pairs = list(readings_of(steps, StepReader(definitions, lambda: Names.of(topology) if topology else Names())))
+    readings = [reading for _, reading in pairs]
+    faults = _all_injected_faults(readings)
+    candidates = static_contexts(topology, service_of(steps)) if topology else ()
+    for index, (step, reading) in enumerate(pairs):
+        definition = reading.definition
+        required = {*required_capabilities(definition, reading.text), *_fault_capabilities(definition)}
+        problem = (
+            (topology and missing_capabilities_reason(topology, required))
+            or _unknown_reference(definition, reading.text, candidates)
+            or (topology and _nothing_to_heal(definition, faults))
+            or _nothing_to_wait_for(reading, readings[:index])
+            or _unclear_origin(reading, steps[: steps.index(step)])
+        )
+        yield step, reading, problem

@@ -9,12 +9,13 @@ from fenceline.core.errors import FencelineError
 
 
 def steps(args: argparse.Namespace) -> int:
-    """Print the steps that contain or are about ``args.words``, including synonyms and the steps of plug-ins."""
-    from fenceline.scenario.feature_checks import choices, display_text, is_fenceline_step, step_definitions
-    from fenceline.scenario.step_synonyms import SYNONYMS, is_about
+    """Print the steps that contain or are about ``args.words``, including the steps of plug-ins."""
+    from fenceline.scenario.feature_checks import choices, display_text, step_definitions
+    from fenceline.scenario.grammar.reader import is_about
+    from fenceline.scenario.names import is_fenceline_step
 
     keywords, words = ["Given", "When", "Then"], " ".join(args.words)
-    known = {(text.partition(" ")[0], text.partition(" ")[2]) for text in SYNONYMS}
+    known: set[tuple[str, str]] = set()
     for definition in filter(is_fenceline_step, step_definitions()):
         text = display_text(definition)
         for name, values in choices(definition).items():

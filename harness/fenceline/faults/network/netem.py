@@ -248,6 +248,11 @@ class PacketLossBursts(_NetemPercent):
     samples: ClassVar[tuple[str, ...]] = ("node={active} network={heartbeat-net} percent=2 burst=5",)
     inject_steps: ClassVar[tuple[StepText, ...]] = (
         StepText("<percent> % of the packets of <node> on the <network> are lost, <burst> in a row"),
+        # With this mean length of a burst, each packet is lost independently of the one before.
+        StepText(
+            "<percent> % of the packets of <node> on the <network> are dropped",
+            burst=lambda context, arguments: 100 / max(100 - arguments["percent"], 5),
+        ),
     )
 
     def __post_init__(self) -> None:

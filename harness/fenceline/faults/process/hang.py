@@ -279,7 +279,10 @@ class ServiceHang(_ProcessHang):
     name: ClassVar[str] = "service-hang"
     on_serving_node: ClassVar[bool | None] = True
     needs: ClassVar[tuple[str, ...]] = ("process {service} that a signal stops",)
-    inject_steps: ClassVar[tuple[StepText, ...]] = (StepText("the process of <service> hangs", node=serving_node),)
+    inject_steps: ClassVar[tuple[StepText, ...]] = (
+        StepText("the process of <service> hangs", node=serving_node),
+        StepText("the process of <service> hangs on <node>"),
+    )
 
     def claims(self, topology: Topology) -> frozenset[Claim]:
         return frozenset({guest_claim(f"the daemon of {self.service}", self.node)})

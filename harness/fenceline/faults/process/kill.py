@@ -187,7 +187,10 @@ class ServiceKill(OneShot, OnNode):
     name: ClassVar[str] = "service-kill"
     on_serving_node: ClassVar[bool | None] = True
     needs: ClassVar[tuple[str, ...]] = ("process {service}",)
-    inject_steps: ClassVar[tuple[StepText, ...]] = (StepText("the process of <service> is killed", node=serving_node),)
+    inject_steps: ClassVar[tuple[StepText, ...]] = (
+        StepText("the process of <service> is killed", node=serving_node),
+        StepText("the process of <service> is killed on <node>"),
+    )
 
     def impact(self, topology: Topology) -> Impact:
         return Impact(disturbed=frozenset({self.service}))

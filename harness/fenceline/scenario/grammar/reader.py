@@ -1,0 +1,268 @@
+"""Find the one definition that a step's text means, or else the steps to suggest.
+
+In this module a ``definition`` is pytest-bdd's ``StepFunctionContext``.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import functools
+import itertools
+import re
+from collections import Counter
+from collections.abc import Callable, Iterable, Iterator, Sequence
+from dataclasses import dataclass, replace
+from typing import Any
+
+from fenceline.core.errors import FaultError
+from fenceline.core.places import documentation
+from fenceline.core.spelling import similar_words
+from fenceline.scenario.grammar import vocabulary
+from fenceline.scenario.grammar.forms import Form, Meaning, forms_of, meaning_of
+from fenceline.scenario.grammar.idioms import Tokens, rewritings
+from fenceline.scenario.grammar.tokens import (
+    ARGUMENTS,
+    DURATION,
+    KNOWN_TERMS,
+    Names,
+    analyses,
+    number_text,
+    pattern_tokens,
+    seconds_of,
+    stem,
+)
+from fenceline.scenario.names import is_fenceline_step
+
+_COUNTED_FROM = re.compile(
+    rf'(?P<step>.+?)(?:,? counted from|(?P<deadline> within {DURATION}) (?:after|of)) "(?P<words>.+)"'
+)
+_LASTING = re.compile(rf"(?P<step>.+?),? for (?P<duration>{DURATION})", re.IGNORECASE)
+_DELAYED = re.compile(rf"(?P<duration>{DURATION})(?P<step> after [^:]+: .+)")
+_MIN_SIMILARITY = 0.5  # the similarity from which a step is suggested
+_NO_SUGGESTION = f"list of all steps: `fenceline steps [WORD]`, or {documentation('reference/steps.md')}"
+#: How much a token counts towards the similarity of two steps. Other terms count 1.
+_WEIGHTS = dict.fromkeys(ARGUMENTS, 0.4) | dict.fromkeys(("to", "from", "by", "for", "within", "and", "all"), 0.2)
+_NEGATIVE, _HEALING = (set(meaning_of(pattern_tokens(terms))) for terms in (vocabulary.NEGATIVE, vocabulary.HEALING))
+
+
+class UnreadableStep(FaultError):
+    """A step's text means no definition, or more than one."""
+
+
+@dataclass(frozen=True)
+class Reading:
+    """What a step means.
+
+    Attributes:
+        text: The step in the words of its ``definition``, without the following clauses.
+        lasts_s: The seconds after which the faults that the step injects are healed.
+        counted_from: A part of the text of the earlier step at which this step's window starts.
+    """
+
+    kind: str
+    text: str
+    definition: Any
+    lasts_s: float | None = None
+    counted_from: str | None = None
+
+    def __str__(self) -> str:
+        lasting = "" if self.lasts_s is None else f" for {self.lasts_s:g} seconds"
+        origin = "" if self.counted_from is None else f', counted from "{self.counted_from}"'
+        return _in_singular(f"{self.text}{lasting}") + origin
+
+    @property
+    def arguments(self) -> dict[str, Any]:
+        """The arguments of the step function."""
+        return self.definition.parser.parse_arguments(self.text) or {}
+
+    @property
+    def is_timed(self) -> bool:
+        """Whether the step injects a fault "for N seconds"."""
+        return _injects(self.definition) and _LASTING.fullmatch(str(self)) is not None
+
+    @property
+    def call_options(self) -> dict[str, Any]:
+        """The further argument with which the step function applies the clauses, if there are any."""
+        return {} if self.lasts_s is None and self.counted_from is None else {"fenceline_clause": self._clause}
+
+    def _clause(self, context: Any) -> contextlib.AbstractContextManager[Any]:
+        return (
+            context.counting_from(self.counted_from) if self.lasts_s is None else context.faults.lasting(self.lasts_s)
+        )
+
+    def run(self, context: Any) -> None:
+        """Run the step in the ``ScenarioContext``."""
+        __tracebackhide__ = True
+        self.definition.step_func(context, **self.arguments, **self.call_options)
+
+
+def _in_singular(text: str) -> str:
+    return re.sub(r"(?<![\d.])1 seconds( pass$)?", lambda match: "1 second passes" if match[1] else "1 second", text)
+
+
+def _pattern(parser: Any) -> str:
+    return parser.name if hasattr(parser, "regex") else re.escape(parser.name)
+
+
+def _injects(definition: Any) -> bool:
+    return bool(getattr(definition.step_func, "faults", ())) or "(?P<parameters>" in definition.parser.name
+
+
+def _polarity(kind: str, meaning: Meaning) -> tuple[bool, bool]:
+    """Return (whether a step is negated, whether it heals). Steps that differ in this may be opposites."""
+    negative = _NEGATIVE if kind == "then" else {"no", "never", "without"}
+    negations = sum(word in negative or re.match("un(?!plug|it$|til$)|non", word) is not None for word in meaning)
+    return negations % 2 == 1, kind != "then" and not _HEALING.isdisjoint(meaning)
+
+
+def _similarity(one: Meaning, other: Meaning) -> float:
+    """Return the weighted share of the tokens that both have, or 0 if they have no term in common."""
+    if not set(one) & set(other) - {*_WEIGHTS, "no", "node"}:
+        return 0.0
+    common = sum(_WEIGHTS.get(word, 1) for word in (Counter(one) & Counter(other)).elements())
+    return 2 * common / sum(_WEIGHTS.get(word, 1) for word in (*one, *other))
+
+
+class StepReader:
+    """Reads the steps of one scenario. ``find_names`` is called only for a text that is not a definition's own."""
+
+    def __init__(self, definitions: Sequence[Any], find_names: Callable[[], Names] = Names) -> None:
+        self._definitions, self._find_names = definitions, find_names
+
+    @functools.cached_property
+    def _names(self) -> Names:
+        return self._find_names()
+
+    @functools.cached_property
+    def _forms(self) -> list[tuple[Any, Form]]:
+        return [
+            (definition, form)
+            for definition in self._definitions
+            if is_fenceline_step(definition)
+            for form in forms_of(_pattern(definition.parser))
+        ]
+
+    def read(self, kind: str, text: str) -> Reading:
+        """Return the meaning of a step of ``kind``: given, when or then.
+
+        Raises:
+            UnreadableStep: If there is none, or more than one. The message has the steps to write instead.
+        """
+        readings = self._readings(kind, text)
+        if len(readings) == 1:
+            return readings[0]
+        step = f"{kind.capitalize()} {text}"
+        if readings:
+            names = ", ".join(sorted(reading.definition.step_func.__name__ for reading in readings))
+            choices = {f"\n    write: {kind.capitalize()} {each}" for each in readings if str(each) != text}
+            raise UnreadableStep(f"ambiguous ({names}): {step}{''.join(sorted(choices))}")
+        hints = self._misspellings(kind, text) or [f"nearest: {each}" for each in self.suggestions(kind, text)]
+        raise UnreadableStep("\n    ".join([f"unknown step: {step}", *(hints or [_NO_SUGGESTION])]))
+
+    def _readings(self, kind: str, text: str) -> list[Reading]:
+        if kind == "then" and (match := _COUNTED_FROM.fullmatch(text)):
+            readings = self._readings(kind, match["step"] + (match["deadline"] or ""))
+            readings = [each for each in readings if hasattr(each.definition.step_func, "takes_clauses")]
+            if readings:
+                return [replace(each, counted_from=match["words"]) for each in readings if not each.counted_from]
+        if readings := self._literal_readings(kind, text):
+            return readings
+        if match := _DELAYED.fullmatch(text):
+            return self._literal_readings(
+                kind, f"{number_text(1000 * seconds_of(match['duration']))} ms{match['step']}"
+            )
+        lasting = _LASTING.fullmatch(text) if kind == "when" else None
+        if (readings := self._free_readings(kind, text)) or not lasting:
+            return readings
+        readings = self._literal_readings(kind, lasting["step"]) or self._free_readings(kind, lasting["step"])
+        return [
+            replace(each, lasts_s=float(seconds_of(lasting["duration"])))
+            for each in readings
+            if _injects(each.definition) and not each.is_timed
+        ]
+
+    def _literal_readings(self, kind: str, text: str) -> list[Reading]:
+        matching = (each for each in self._definitions if each.type in (None, kind) and each.parser.is_matching(text))
+        return list({definition.step_func: Reading(kind, text, definition) for definition in matching}.values())
+
+    def _free_readings(self, kind: str, text: str) -> list[Reading]:
+        """Return the readings that need the fewest idioms, and then the fewest defaults."""
+        forms: dict[Meaning, list[tuple[Any, Form]]] = {}
+        for definition, form in self._forms:
+            # The step that brings a topology up is the source of all names, so it is read only literally.
+            if definition.type in (None, kind) and not any(slot.name == "topology" for slot in form.slots):
+                forms.setdefault(form.meaning, []).append((definition, form))
+        by_cost: dict[tuple[int, ...], dict[Any, Reading]] = {}
+        for rank, written in enumerate(analyses(text, self._names)):
+            for tokens, depth in {} if any(token.is_guess for token in written) else rewritings(written).items():
+                for definition, form in forms.get(meaning_of(tokens), ()):
+                    values = form.values(tokens, self._defaults(kind))
+                    reading = Reading(kind, form.text(values), definition)
+                    if all(values) and form.fits(tokens, written) and definition.parser.is_matching(reading.text):
+                        key = definition.step_func, *sorted(reading.arguments.items())
+                        by_cost.setdefault((rank, depth, len(values)), {}).setdefault(key, reading)
+        return list(by_cost[min(by_cost)].values()) if by_cost else []
+
+    def suggestions(self, kind: str, text: str) -> list[str]:
+        """Return up to three steps that are most like ``text`` and not its opposite, best first, with their keywords."""
+        scores: dict[str, float] = {}
+        lasting = _LASTING.fullmatch(text) if kind == "when" else None
+        for score, definition, form, tokens in self._candidates(kind, text):
+            step = form.text(form.values(tokens, self._defaults(kind)))
+            if lasting and _injects(definition) and "TIME" not in form.meaning:
+                step += f" for {number_text(seconds_of(lasting['duration']))} seconds"
+            step = f"{(definition.type or kind).capitalize()} {_in_singular(step)}"
+            scores[step] = max(score, scores.get(step, 0.0))
+        best = sorted(scores, key=lambda step: (-scores[step], step))[:3]
+        return [step for step in best if scores[step] > scores[best[0]] - 0.15]
+
+    def _defaults(self, kind: str) -> dict[str, str]:
+        """Return the defaults of placeholders. The failover budget is the deadline only of assertions."""
+        return {key: value for key, value in self._names.defaults.items() if key != "seconds" or kind == "then"}
+
+    def _candidates(self, kind: str, text: str) -> Iterator[tuple[float, Any, Form, Tokens]]:
+        """Yield (similarity, definition, form, tokens) for the forms that resemble a rewriting of ``text``."""
+        ways = (rewritings(written, with_hints=True).items() for written in analyses(text, self._names)[:2])
+        for tokens, depth in itertools.chain(*ways):
+            meaning = meaning_of(tokens)
+            for definition, form in self._forms:
+                is_same_kind = definition.type in (None, kind)
+                if not is_same_kind and meaning != form.meaning:
+                    continue
+                similarity = _similarity(meaning, form.meaning)
+                if similarity >= _MIN_SIMILARITY and _polarity(kind, meaning) == _polarity(kind, form.meaning):
+                    yield similarity - 0.03 * depth - 0.1 * (not is_same_kind), definition, form, tokens
+
+    def _misspellings(self, kind: str, text: str) -> list[str]:
+        """Return a hint that names the misspelt words of ``text``, if correcting them makes it a step."""
+        texts = [form.template for _, form in self._forms]
+        texts += [*itertools.chain(*vocabulary.SYNONYMS.items()), vocabulary.GRAMMATICAL, "active standby crashes"]
+        words = sorted(set(re.findall(r"[A-Za-z]{2,}", " ".join([*texts, *self._names.nodes, *self._names.others]))))
+        pieces = re.split(r'("[^"]*"|[\w-]+)', text)
+        options = [
+            [*similar_words(piece, words, 0.8, count=2), piece] if _is_unknown(piece, words) else [piece]
+            for piece in pieces
+        ]
+        for corrected in itertools.islice(itertools.product(*options), 9):
+            if list(corrected) != pieces and self._readings(kind, "".join(corrected)):
+                typos = (f'"{old}" should be "{new}"' for old, new in zip(pieces, corrected, strict=True) if old != new)
+                return [f"misspelt: {', '.join(typos)}"]
+        return []
+
+
+def _is_unknown(piece: str, words: Iterable[str]) -> bool:
+    return piece.isalpha() and piece not in words and stem(piece.lower()) not in KNOWN_TERMS
+
+
+def is_about(step_text: str, query: str) -> bool:
+    """Return whether a step has all words of ``query``, or the terms that they may mean."""
+    if all(word in step_text.lower() for word in query.lower().split()):
+        return True
+    terms = set(meaning_of(pattern_tokens(step_text)))
+    return any(wanted and wanted <= terms for wanted in _terms_for(query))
+
+
+@functools.cache
+def _terms_for(query: str) -> list[set[str]]:
+    rewritten = rewritings(pattern_tokens(f"NODE NETWORK {query.lower()}"), with_hints=True)
+    return [set(meaning_of(tokens)) - {*ARGUMENTS} for tokens, depth in rewritten.items() if depth < 2]

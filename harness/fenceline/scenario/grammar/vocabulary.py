@@ -1,0 +1,229 @@
+"""The words of the grammar. An entry covers all regular inflections, and ignores the words in ``GRAMMATICAL``.
+
+NODE, NETWORK, NAME, TIME and NUMBER stand for arguments. In each table, a key replaces any of the comma-separated
+entries of its value.
+"""
+
+from __future__ import annotations
+
+#: Articles, auxiliary verbs and adverbs, which never change what a step means.
+GRAMMATICAL = (
+    "a an the its their is are was were be been being has have had do does did should must shall will get gets got "
+    "there then now still successfully automatically immediately already currently , ."
+)
+#: Prepositions that only attach an argument. Unlike "to", "from", "by", "for" and "within", they give it no role.
+LINKING = "of on in at into"
+#: Terms that turn an assertion into its opposite.
+NEGATIVE = "no, never, without, nowhere, lose, stop, fail, down, exceed, two"
+#: Terms of the steps that end a fault.
+HEALING = "restore, heal, start, resume, power_on, back, up, out, work, allow, open, replace, clean"
+
+#: Adjacent words with the same meaning. The longest entry wins.
+SYNONYMS = {
+    "": "again, any more, anymore, by administrator, occur, happen, take place, expect",
+    "no": "no longer, none, zero, neither, fail to",
+    "no node": "nobody, no one, none of all node",
+    "never": "at no time, at no point, no ever",
+    "without": "avoid, prevent, refuse, skip",
+    "all": "every, each, everything",
+    "node": "somebody, someone, some node, machine, host, member, cluster node, cluster member",
+    "one node": "one of all node, one owner",
+    "only one node": "single node, single owner",
+    "two node": "both node, more than one node, multiple node, several node, two owner, more than one owner, twice",
+    "never two node": "at most one node, no more than one node, at most one owner",
+    "always": "at all time, at any time, at any point, ever, throughout, whole time",
+    "at_once": "at once, at same time, simultaneously, concurrently",
+    "repeatedly": "again and again",
+    "at_most": "at most, less than, no more than, no longer than, under, below, shorter than, <, <=",
+    "exceed": "more than, longer than, above, at least, greater than, >, >=",
+    "within": "in less than, in under, in at most, in no more than, within at most, no later than",
+    "within TIME": "in TIME",
+    "for TIME": "during TIME, last TIME, for next TIME",
+    "%": "percent, per cent",
+    "cause": "inject, introduce, add, apply, simulate, trigger, induce, create, experience, suffer, generate",
+    "abrupt": "abruptly, suddenly, unexpectedly, forcibly, forcefully, hard, ungracefully",
+    "graceful": "gracefully, cleanly, orderly",
+    "stay": "remain, keep, kept, continue, continue to, retain, maintain",
+    "become": "became",
+    "lose": "lost",
+    "down": "go down, went down, take down, taken down, bring down, brought down",
+    "up": "bring up, brought up, come up, bring back up, brought back up",
+    "back": "come back, came back, return, bring back, brought back, come back up, back up",
+    "online": "back online, come online, come back online, bring online, bring back online, brought back online",
+    # machines and processes
+    "power cut": "power off, power down, switch off, turn off, poweroff, power outage, pull plug, pull power plug",
+    "power": "power cable, power cord, power supply, power to",
+    "power_on": "power on, power up, switch on, turn on, power back on, power back up, switch back on, turn back on",
+    "shutdown": "shut down",
+    "reset": "power cycle",
+    "crash": "die, dies, died",
+    "panic": "kernel panic, kernel crash, panicked",
+    "kill": "sigkill",
+    "hang": "hung, freeze, froze, frozen, pause, suspend, lock up",
+    "resume": "wake up, woken up, unfreeze, unfrozen, unpause, thaw",
+    "daemon": "daemon process",
+    "cluster software": "cluster stack, cluster service",
+    "standby": "standby mode",
+    "maintenance": "maintenance mode",
+    "cpu": "processor",
+    "busy": "load, usage, utilization, utilisation, stress, saturate",
+    # networks
+    "cut": "sever, block, break, broken, cut off",
+    "unplug": "pull",
+    "restore": "reconnect, unblock, plug in, plug back in, re establish, reestablish",
+    "heal": "repair, fix, resolve, undo, undone, revert",
+    "split": "partition",
+    "isolate": "separate",
+    "other": "rest, rest of cluster, peer, other node, all other node",
+    "hear": "heard, talk to, communicate with, see",
+    "interface": "nic",
+    "late": "delay, latency",
+    "late TIME": "delay by TIME",
+    "NODE": "to and from NODE",
+    "fault": "injected fault",
+    "pass": "elapse, go by",
+    "wait": "wait for, sleep, sleep for",
+    # assertions
+    "service": "resource, resource group, application, website",
+    "vip": "virtual ip, floating ip, service ip, cluster ip, vip address, virtual ip address, floating ip address",
+    "filesystem": "file system, shared filesystem, shared file system",
+    "no mount": "unmount",
+    "own": "hold, held, own by, held by, assign to, bound to, belong to, present, acquire",
+    "fence": "stonith, shot",
+    "failover": "fail over, switch over",
+    "move": "migrate",
+    "takeover": "take over, took over, become active",
+    "takeover by": "taken over by",
+    "elsewhere": "to another node, to other node, to surviving node, to remaining node, to survivor, to different node",
+    "run": "ran",
+    "answer": "respond, reachable, available, accessible, serve request, answer request, respond to request",
+    "no answer": "unreachable, unavailable, inaccessible, unresponsive",
+    "no interrupt": "uninterrupted",
+    "interrupt": "interruption, disrupt, disruption",
+    "downtime": "outage, down time, failover time, recovery time, rto, total downtime",
+    "quorum": "quorate",
+    "no quorum": "inquorate, non quorate, lack quorum",
+    "survivor": "surviving partition, surviving node, remaining node, majority partition, surviving side",
+    "healthy": "recover, fully recover, healthy state, back to normal, return to normal, return to healthy state",
+    "rejoin": "rejoin cluster, join cluster, re join, re join cluster",
+    "split_brain": "split brain",
+    "record": "data, write, transaction",
+    "acknowledge": "commit, confirm",
+    "survive": "preserve, intact",
+    "sync": "up to date, uptodate, synchronize, synchronise, resync, resynchronize, resynchronise, fully sync",
+    "drbd": "both replica, drbd replica, drbd device, drbd resource, drbd disk, drbd volume",
+    "drbd link": "replication link, drbd connection, drbd replication, drbd replication link",
+}
+
+#: Terms that, in any order, mean the same as others. A NAME or NETWORK that only the key has gets its default.
+IDIOMS = {
+    "": "cause",
+    "NAME": "service, all service, service NAME",
+    # machines
+    "NODE power cut": "NODE crash, NODE power lose, NODE power fail, NODE power unplug, NODE power kill, "
+    "NODE power failure, NODE abrupt power cut, NODE abrupt crash, NODE abrupt shutdown, NODE power remove",
+    "NODE power_on": "NODE power restore, NODE power back, NODE boot, NODE boot up, NODE start",
+    "all node power cut at_once": "all node power cut, two node power cut at_once",
+    "all node power_on": "cluster power_on",
+    "NODE panic": "NODE kernel crash, NODE kernel panic",
+    "NODE reboot": "NODE restart, NODE graceful reboot",
+    "NODE reset": "NODE abrupt reboot, NODE abrupt reset",
+    "NODE shutdown": "NODE graceful shutdown",
+    "NODE put standby": "NODE standby, NODE go standby, NODE enter standby, NODE place standby, NODE set to standby",
+    "cpu NUMBER % busy": "cpu NUMBER %, cpu busy to NUMBER %, cpu overload NUMBER %, cpu overload to NUMBER %, "
+    "cpu busy with NUMBER %, cpu busy by NUMBER %, cpu overload with NUMBER %, cpu overload by NUMBER %, "
+    "cpu put busy NUMBER %, cpu run NUMBER %",
+    # processes
+    "daemon kill": "daemon crash, daemon process kill, daemon process crash, daemon abrupt kill",
+    "daemon hang": "daemon process hang",
+    "NAME process kill": "NAME kill, NAME crash, NAME process crash",
+    "NAME process hang": "NAME hang",
+    "corosync alone stop": "corosync stop, corosync service stop",
+    "pacemaker alone stop": "pacemaker stop, pacemaker service stop",
+    "pacemaker alone kill with all process": "pacemaker kill, pacemaker process kill, pacemaker crash",
+    "NAME command run": "NAME execute, NAME command execute",
+    # networks
+    "NETWORK cut": "NETWORK down, NETWORK fail, NETWORK lose, NETWORK unplug, NETWORK disconnect, NETWORK failure, "
+    "NETWORK disconnect from, NETWORK isolate from",
+    "NODE whole network cut": "NODE isolate, NODE disconnect",
+    "NETWORK restore": "NETWORK heal, NETWORK back, NETWORK up, NETWORK healthy",
+    "NODE NETWORK restore": "NODE restore to NETWORK",
+    "NETWORK split NODE and other": "NODE split from other NETWORK, NODE isolate from other NETWORK",
+    "whole network split NODE and other": "NODE split from other, NODE isolate from other, NODE split from cluster, "
+    "NODE isolate from cluster",
+    "NODE and NODE no hear all other": "between NODE and NODE cut, between NODE and NODE split, NODE split from NODE, "
+    "NODE isolate from NODE, NODE and NODE can no hear all other, between NODE and NODE packet drop",
+    "heartbeat network fall apart all node alone": "heartbeat network cut, heartbeat network cut between all node",
+    "split heal": "NETWORK split heal, split remove, split end",
+    "all fault heal": "all heal, all fault remove, all fault clear",
+    "packet drop": "packet lose",
+    "packet lose": "packet drop",
+    "NUMBER % NETWORK packet drop": "NUMBER % NETWORK drop, NUMBER % NETWORK lose",
+    "packet late": "late",
+    "iscsi target stop": "iscsi target down, iscsi target fail",
+    "iscsi target start": "iscsi target restore, iscsi target back",
+    "drbd link cut": "drbd link down, drbd link fail, drbd link disconnect, drbd link lose",
+    "TIME pass": "wait TIME",
+    # services
+    "failover": "move, relocate, failover elsewhere, failover complete",
+    "failover within TIME": "failover take at_most TIME",
+    "NAME failover": "vip failover, NAME vip failover",
+    "NAME failover to NODE": "failover to NODE, NAME takeover NODE, takeover NODE, NAME takeover by NODE, "
+    "vip takeover NODE, vip takeover by NODE",
+    "NAME failover within TIME": "failover within TIME",
+    "NAME run NODE": "NAME NODE, NAME active NODE, NAME up and run NODE, NAME answer from NODE",
+    "NAME stay NODE": "NAME stay run NODE",
+    "NAME restart place": "NAME restart",
+    "NAME answer": "NAME up, NAME back, NAME online, NAME healthy, NAME restore, NAME become answer, vip answer, "
+    "NAME client can reach, NAME answer to client, NAME up and run, NAME back answer",
+    "NAME no answer for TIME": "NAME down for TIME, NAME stay down for TIME",
+    "NAME no interrupt": "NAME stay answer, NAME stay up, NAME stay online, NAME never interrupt, no downtime, "
+    "NAME no downtime, no interrupt, NAME stay answer without interrupt",
+    "at_most": "no exceed, stay at_most",
+    "downtime at_most TIME": "downtime within TIME, downtime stay within TIME, down for at_most TIME, "
+    "no answer for at_most TIME, interrupt for at_most TIME, downtime for at_most TIME",
+    # owners
+    "vip": "vip own, vip run, vip active",
+    "NODE vip": "only NODE vip",
+    "NODE filesystem mount only": "NODE filesystem mount exclusively",
+    "exactly one node": "one node, only one node, one and only one node",
+    "never two node": "no two node, never two node at_once, no two node always, only one node always",
+    "node fence": "fence",
+    "NODE fence": "NODE fence by cluster, NODE cluster fence",
+    "no fence for TIME": "no fence within TIME",
+    "no split_brain": "never split_brain",
+    "cluster quorum": "quorum",
+    "cluster no quorum": "cluster lose quorum",
+    "quorum": "regain quorum",
+    "cluster healthy": "all node online and healthy, cluster become healthy, cluster up and healthy",
+    "NODE rejoin": "NODE online, NODE back cluster",
+    # data
+    "no acknowledge record lose": "no record lose, never record lose, all record survive, record survive, "
+    "all acknowledge record survive",
+    "drbd sync": "drbd back sync, drbd sync two node, drbd become sync, drbd finish sync, drbd connect and sync",
+    "drbd primary become": "drbd primary, drbd promote, drbd promote to primary",
+}
+
+#: Like ``IDIOMS``, for terms that may mean something else. They lead only to a suggestion.
+HINTS = {
+    "NODE power cut": "NODE fail, NODE down, NODE kill, NODE lose, NODE unplug, NODE offline, NODE go offline",
+    "NODE power_on": "NODE back, NODE online, NODE up, NODE restore, NODE healthy, NODE heal",
+    "NODE hang": "NODE no answer, NODE stop answer",
+    "cpu overload": "cpu busy",
+    "NODE NETWORK cut": "NODE no answer, NODE NETWORK drop, NODE NETWORK cut to, NODE NETWORK cut from",
+    "NETWORK split two halves": "split, split_brain",
+    "all fault heal": "heal, restore, remove, clear, stop drop, stop late, stop busy",
+    "iscsi target stop": "storage network cut, storage network no answer",
+    "topology NAME up and NAME answer": "topology, cluster with, node cluster, cluster up, cluster run, NAME cluster",
+    "cluster healthy": "all node online, two node online, cluster quorum, drbd sync, all node up, NAME answer",
+    "NAME run NODE": "NODE vip, NODE active, NODE primary, NODE filesystem mount",
+    "NAME failover": "NODE failover, failover from NODE, failback, fail back",
+    "NAME answer": "NAME run",
+    "NAME stop answer": "NAME down, NAME no answer",
+    "NODE stop NAME": "NAME no run NODE",
+    "no failover": "NAME stay, vip stay",
+    "no": "never",
+    "never two node": "exactly one node always, no split_brain",
+    "two node": "split_brain",
+    "NODE fence": "NODE power cut, NODE reboot, NODE reset",
+}
