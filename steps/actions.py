@@ -9,7 +9,7 @@ import shlex
 from typing import Any
 
 from fenceline.api.scenario import Scenario
-from fenceline.api.step_patterns import networks, phrase, when
+from fenceline.api.step_patterns import NUMBER, networks, phrase, when
 from fenceline.chaos.executor import run_chaos
 from fenceline.chaos.schedule import resolve_roles
 from fenceline.core.errors import FaultError
@@ -30,6 +30,15 @@ def as_many_dropped_as_tolerated(context: ScenarioContext, network: str) -> None
     context.progress(f"  {100 * share:.1f} % of the packets")
     for name in networks(context.cluster.topology, network):
         context.faults.inject("packet-drop", network=name, percent=round(100 * share, 1))
+
+
+@when(phrase(rf"the packets on the <network> are (?P<delay>{NUMBER}) ms late"))
+@injects("packet-delay")
+def all_packets_late(context: ScenarioContext, network: str, delay: str) -> None:
+    topology = context.cluster.topology
+    for name in networks(topology, network):
+        for node in (node for node in topology.nodes if name in topology.networks_of(node)):
+            context.faults.inject("packet-delay", node=node, network=name, delay=float(delay) / 1000)
 
 
 @when(phrase(r"the <network> splits at random, seed (?P<seed>\d+), for <seconds>"))

@@ -10,16 +10,7 @@ import textwrap
 import pytest
 from pytest_bdd.feature import get_feature
 
-from fenceline.scenario import step_synonyms
-from fenceline.scenario.feature_checks import (
-    _without_arguments,
-    display_text,
-    similar_steps,
-    step_definitions,
-    step_problems,
-    tag_problems,
-    title_problems,
-)
+from fenceline.scenario.feature_checks import feature_problems, step_problems, tag_problems, title_problems
 from tests.plugin_helpers import session
 
 UP = 'Given the topology "web-iscsi" is up and "web" is answering'
@@ -91,75 +82,44 @@ def test_an_unknown_step(check):
     """) == ["4: unknown step: When the power of the active node is cutt", '5: unknown step: Then "web" is fine']
 
 
-@pytest.mark.parametrize(
-    ("kind", "text", "expected"),
-    [
-        ("when", "the power of the active node is cutt", "When the power of NODE is cut"),
-        ("when", 'the "ring-a" network of node rs-01 is cut', "When the NETWORK of NODE is cut"),
-        ("given", "the power of the active node is cut", "When the power of NODE is cut"),
-        ("then", '"web" relocates to the standby in 30 seconds', 'Then "SERVICE" relocates to NODE within N seconds'),
-        (
-            "when",
-            "10 percent of packets on the storage network are dropped",
-            "When PERCENT % of the packets on the NETWORK are dropped",
-        ),
-        ("then", "no one is fenced", "Then nobody is fenced"),
-        ("when", '"web" is stopped', 'When "SERVICE" is stopped by the administrator'),
-        # paraphrases
-        ("when", "the standby goes down", "When the power of NODE is cut"),
-        (
-            "when",
-            "the network between the active node and the standby is cut",
-            "When NODE and OTHER-NODE don't hear each other any more on the NETWORK",
-        ),
-        ("when", "node rs-01 is frozen for 5 seconds", "When NODE hangs for N seconds"),
-        (
-            "then",
-            '"web" migrates to the standby within 30 seconds',
-            'Then "SERVICE" relocates to NODE within N seconds',
-        ),
-        ("then", "exactly one node is fenced", "Then somebody is fenced within N seconds"),
-    ],
-)
-def test_the_most_similar_step_comes_first(kind, text, expected):
-    assert similar_steps(kind, text, step_definitions())[0] == expected
-
-
 def test_without_a_similar_step_the_reference_is_named(tmp_path):
-    assert similar_steps("when", "xyzzy", step_definitions()) == []
     path = tmp_path / "x.feature"
     path.write_text(f"Feature: F\n  Scenario: S\n    {UP}\n    When xyzzy\n")
     (problem,) = step_problems(path, get_feature(str(tmp_path), path.name))
     assert "docs/reference/steps.md" in problem
 
 
-def test_every_paraphrase_maps_to_a_real_step():
-    existing = {_without_arguments(display_text(context)) for context in step_definitions()}
-    for _, step_text in step_synonyms._PARAPHRASES:
-        assert {re.sub(r"\\\d", tail, step_text) for tail in ("", " for X", " within X")} & existing, step_text
+def test_suggestions_follow_the_problem(tmp_path):
+    path = tmp_path / "x.feature"
+    path.write_text(f"Feature: F\n  Scenario: S\n    {UP}\n    When the power of the active node is cut badly\n")
+    (problem,) = step_problems(path, get_feature(str(tmp_path), path.name))
+    first, *proposed = problem.splitlines()
+    assert first.endswith("unknown step: When the power of the active node is cut badly")
+    assert proposed[0] == "    nearest: When the power of the active node is cut" and len(proposed) <= 3
 
 
 @pytest.mark.parametrize(
-    ("text", "expected"),
+    ("steps", "problem"),
     [
-        ("rs-01 is put into standby", "When node rs-01 is put into standby"),
-        (
-            "the firewall of db1 drops what comes from db2 on the heartbeat network",
-            "When the firewall of node db1 drops what comes from node db2 on the heartbeat network",
-        ),
+        ("When I cut the storage network of rs-01 for 15 s|And the fault is over", None),
+        ("When rs-01 hangs for 15 seconds|And the fault is over", None),
+        ("When I cut the storage network of rs-01|And the fault is over", "no earlier fault has a duration"),
+        ("When the fault is over|And rs-01 hangs for 15 seconds", "no earlier fault has a duration"),
+        ('When I power off rs-01|And 5 seconds pass|Then rs-01 is fenced within 9 s after "POWER off"', None),
+        ('When I power off rs-01|Then nobody is fenced, counted from "power of rs-01"', "but 0 have it"),
+        ('When rs-01 hangs|And rs-02 hangs|Then nobody is fenced, counted from "hangs"', "but 2 have it"),
+        ('Then nobody is fenced, counted from "hangs"|When rs-01 hangs', "but 0 have it"),
+        ('Then nobody is fenced|And web answers, counted from "fenced"', "but 0 have it"),
+        ("When the ring0 network of rs-01 is cut", "its networks are heartbeat (heartbeat), service"),
+        ("When I power off node1", "node NAME with one of rs-01, rs-02"),
+        ("When 1 second after fencing starts: I power off rs-02 for 1 minute", None),
     ],
 )
-def test_a_bare_node_name_gets_the_corrected_step(text, expected):
-    assert similar_steps("when", text, step_definitions()) == [expected]
-
-
-def test_suggestions_follow_the_problem(tmp_path):
+def test_a_step_is_checked_against_its_scenario(tmp_path, steps, problem):
     path = tmp_path / "x.feature"
-    path.write_text(f"Feature: F\n  Scenario: S\n    {UP}\n    When the power of the active node is cut off\n")
-    (problem,) = step_problems(path, get_feature(str(tmp_path), path.name))
-    first, *proposed = problem.splitlines()
-    assert first.endswith("unknown step: When the power of the active node is cut off")
-    assert proposed[0] == "    nearest: When the power of NODE is cut" and len(proposed) <= 3
+    path.write_text("\n".join(["Feature: F", "Scenario: S", UP, *steps.split("|")]))
+    problems = feature_problems(path, get_feature(str(tmp_path), path.name), ())
+    assert [problem in each for each in problems] == ([True] if problem else [])
 
 
 def test_a_step_of_another_kind(check):

@@ -1,9 +1,12 @@
 """When steps that do more than inject one fault."""
 
+import contextlib
+
 import pytest
 
+from fenceline.api.scenario import Scenario
+from fenceline.core.errors import FaultError
 from fenceline.model.load import load_topology
-from fenceline.steps import actions
 from tests.fakes import make_cluster, make_context
 
 
@@ -14,7 +17,7 @@ def context(tmp_path):
 
 
 def test_cable_is_cut_for_the_given_time(context):
-    actions.cut_for_a_while(context, "heartbeat network", "the standby", "2")
+    Scenario(context).step("When the heartbeat network of the standby is cut for 2 seconds")
     seen = [
         (event.kind, event.node, event.t_ns / 1e9)
         for event in context.run.log.events()
@@ -23,3 +26,42 @@ def test_cable_is_cut_for_the_given_time(context):
     assert [(kind, node) for kind, node, _ in seen] == [("link.down", "rs-02"), ("link.up", "rs-02")]
     assert seen[1][2] - seen[0][2] == pytest.approx(2, abs=0.3)
     assert not context.cluster.faults.active_by_name("network-cut")
+
+
+def test_a_timed_fault_heals_no_other_and_is_then_over(context):
+    scenario = Scenario(context)
+    scenario.step("When I cut the storage network of rs-01")
+    scenario.step("When I put rs-02 into standby for half a minute")
+    assert [active.fault.name for active in context.cluster.faults.active] == ["network-cut"]
+    before = context.clock.now_ns(), context.moments.last_fault_ns
+    scenario.step("When the fault is over")
+    assert (context.clock.now_ns(), context.moments.last_fault_ns) == before
+
+
+def test_a_fault_without_a_duration_is_never_over(context):
+    Scenario(context).step("When I cut the storage network of rs-01")
+    with pytest.raises(FaultError, match="no fault so far has a duration"):
+        Scenario(context).step("When the fault is over")
+
+
+def test_a_whole_network_is_delayed_at_each_of_its_nodes(context, monkeypatch):
+    calls = []
+    monkeypatch.setattr(context.faults, "inject", lambda name, **parameters: calls.append(parameters))
+    Scenario(context).step("When I add 0.2 s of latency to the heartbeat network")
+    assert {call["node"] for call in calls} >= {"rs-01", "rs-02"}
+    assert {(call["network"], call["delay"]) for call in calls} == {("heartbeat", 0.2)}
+
+
+def test_a_step_runs_in_the_window_that_it_names(context, monkeypatch):
+    calls = []
+
+    @contextlib.contextmanager
+    def counting_from(words):
+        calls.append(words)
+        yield
+        calls.append("end")
+
+    monkeypatch.setattr(context, "counting_from", counting_from)
+    monkeypatch.setattr(context.clock, "sleep", calls.append)
+    Scenario(context).step('Then 2 seconds pass, counted from "is cut"')
+    assert calls == ["is cut", 2.0, "end"]

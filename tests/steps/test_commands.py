@@ -17,9 +17,7 @@ from fenceline.model.impact import Impact
 from fenceline.model.load import load_topology
 from fenceline.model.verdict import Verdict
 from fenceline.observe.node_logs import NodeLogs
-from fenceline.scenario.feature_checks import _misspelling_hint, step_definitions
 from fenceline.scenario.manual_actions import manual_action
-from fenceline.scenario.step_requirements import matches
 from fenceline.steps import assertions, commands, failover
 from tests.judge import logs
 from tests.steps.colours import SOON, A, B, fault_was, green, red
@@ -269,44 +267,6 @@ def test_no_split_brain(judged):
     for second_owner in (logs.Log.mount, logs.Log.vip, logs.Log.listen):
         log = second_owner(logs.Log().baseline().ready(1), 5, logs.B).ticks(0.1, 10, logs.A, logs.B).end(10)
         red(failover.no_split_brain, judged(log))
-
-
-@pytest.mark.parametrize(
-    ("kind", "text", "step", "arguments"),
-    [
-        ("when", "the active node crashes", "power-off", {"node": A}),
-        ("then", "the downtime is less than 10 seconds", "downtime_at_most", {"seconds": "10"}),
-        ("then", 'the downtime of "web" is under 3 seconds', "outage_at_most", {"service": "web", "seconds": "3"}),
-        ("then", "there was no split-brain", "no_split_brain", {}),
-        ("then", "the standby is STONITHed within 9 seconds", "is_fenced", {"node": B, "seconds": "9"}),
-        ("then", "the standby is STONITHed", "is_fenced_within_budget", {"node": B}),
-        ("then", "no node is STONITHed", "nobody_fenced", {}),
-        ("then", '"web" fails over to the standby', "fails_over", {"service": "web", "node": B}),
-        (
-            "then",
-            '"web" fails over to the standby within 9 seconds',
-            "fails_over",
-            {"service": "web", "node": B, "seconds": "9"},
-        ),
-        ("when", 'I run "echo "a" on b" on the standby', "run_command", {"command": 'echo "a" on b', "node": B}),
-    ],
-)
-def test_a_synonym_means_exactly_one_step(kind, text, step, arguments):
-    (definition,) = (definition for definition in step_definitions() if matches(definition, kind, text))
-    assert (definition.step_func.__name__, definition.parser.parse_arguments(text)) == (step, arguments)
-
-
-@pytest.mark.parametrize(
-    ("kind", "text", "hint"),
-    [
-        ("when", "the active node crahses", '"crahses" should be "crashes"'),
-        ("then", "node alpha is fenecd withn 3 seconds", '"fenecd" should be "fenced", "withn" should be "within"'),
-        ("then", "node a is unfenced within 5 seconds", ""),
-        ("then", "the moon is cheese", ""),
-    ],
-)
-def test_a_misspelt_word_is_named(kind, text, hint):
-    assert _misspelling_hint(kind, text, step_definitions()).partition("misspelt: ")[2] == hint
 
 
 def test_a_python_test_gets_the_logged_lines_or_no_answer(context, log_line):

@@ -1,13 +1,10 @@
-"""The Then steps of ``fenceline.steps.ownership``, passing and failing, and the natural wordings of steps."""
+"""The Then steps of ``fenceline.steps.ownership``, passing and failing."""
 
 from __future__ import annotations
 
 import pytest
 
 from fenceline.core.errors import Undecided
-from fenceline.scenario.feature_checks import display_text, step_definitions
-from fenceline.scenario.step_requirements import matches
-from fenceline.scenario.step_synonyms import is_about
 from fenceline.steps import ownership
 from tests.steps.colours import A, B, green, red
 
@@ -79,52 +76,3 @@ def test_quorum(context):
     green(ownership.cluster_lacks_quorum, context)
     with pytest.raises(Undecided):
         ownership.node_lacks_quorum(context, "the storage host")
-
-
-@pytest.mark.parametrize(
-    ("step", "function", "arguments"),
-    [
-        ("then the standby owns the VIP", "has_vip", {"node": B}),
-        ('then only node a holds the virtual IP of "x" within 5 seconds', "has_vip", {"service": "x", "seconds": "5"}),
-        ("then the VIP is on the standby", "has_vip", {"node": B}),
-        ("then the active node no longer has the VIP", "lacks_vip", {"node": A}),
-        ("then the file system is mounted on the active node only", "is_mounted_only", {"node": A}),
-        ("then the filesystem is only mounted on node a within 5 seconds", "is_mounted_only", {"node": "node a"}),
-        ("then the filesystem is mounted on the standby", "is_mounted", {"node": B}),
-        ("then the file system is not mounted on the standby", "is_not_mounted", {"node": B}),
-        ('then "web" is running on the standby', "runs_on", {"node": B}),
-        ("then the cluster has quorum", "cluster_has_quorum", {}),
-        ("then the cluster is still quorate", "cluster_has_quorum", {}),
-        ("then the cluster does not have quorum", "cluster_lacks_quorum", {}),
-        ("then the standby has quorum", "node_has_quorum", {"node": B}),
-        ("then the surviving partition has quorum", "survivors_have_quorum", {}),
-        ("when 10% of the packets on the heartbeat network are dropped", "packet-drop", {"percent": "10"}),
-        ("when there is 10% packet loss on the heartbeat network", "packet-drop", {"percent": "10"}),
-        ("when 2.5 percent of packets on the heartbeat network are lost", "packet-drop", {"percent": "2.5"}),
-        ("when the clock of the standby runs 5% too fast", "clock-drift", {"percent": "5"}),
-        ("when the CPU of the standby is loaded to 80% for 9 seconds", "cpu-load", {"percent": "80"}),
-        ("when the CPU of the standby is overloaded for 9 seconds", "cpu-overload", {}),
-        ('when the command "echo 10%" is run on the standby', "run_command", {"command": "echo 10%"}),
-    ],
-)
-def test_natural_wordings(step, function, arguments):
-    kind, _, text = step.partition(" ")
-    (definition,) = (definition for definition in step_definitions() if matches(definition, kind, text))
-    assert definition.step_func.__name__ == function
-    assert arguments.items() <= (definition.parser.parse_arguments(text) or {}).items()
-
-
-@pytest.mark.parametrize(
-    ("query", "wanted"),
-    [
-        ("failover", "fails over"),
-        ("packet loss", "are dropped"),
-        ("Power-off", "the power of NODE is cut"),
-        ("split brain", "never mounted on two nodes"),
-        ("STONITH", "is fenced"),
-    ],
-)
-def test_steps_are_found_by_the_terms_of_the_field(query, wanted):
-    found = [text for text in map(display_text, step_definitions()) if is_about(text, query)]
-    assert any(wanted in text for text in found)
-    assert not any("seconds pass" in text for text in found)

@@ -77,7 +77,6 @@ _SPECIAL_VALUES = {
     "and runs for": {"seconds": "1"},
     "% busy": {"percent": "80"},
     "of the memory": {"percent": "80"},
-    "seconds passes": {"seconds": "1"},
 }
 
 

@@ -38,11 +38,30 @@ This page lists every step that a scenario can use, by topic. Words in capitals 
   preceding group of `When` steps, even if faults were healed meanwhile.
 - **[Verdicts](../explanation/judging.md):** a `Then` step that does not hold gives FAIL. A fault without effect gives
   INVALID. A failure of the harness or its host gives BROKEN.
-- **Synonyms** are accepted: `NODE crashes` or `loses power` (its power is cut), `reboots`, `freezes`,
-  `is STONITHed`, `the downtime is less than N seconds`, and
-  `I run "COMMAND" on NODE`.
+- **Other wordings** are understood by [a grammar](#grammar) that all steps share.
 - **Mistakes** are reported before anything runs. This covers unknown steps (with suggestions), and nodes, networks,
   services and disks that the topology does not have.
+
+## Grammar
+
+A step need not be written as it is listed. These rules apply to your own steps and to those of plug-ins too. A run prints
+`read as:` under each step that used one.
+
+| Rule | Example |
+|---|---|
+| Any voice and tense, with or without "should" | `I power off the active node`, `the service should fail over` |
+| The field's usual synonyms | `NODE crashes` (its power is cut), `is STONITHed`, `is quorate`, `DRBD is in sync` |
+| Durations in any unit | `500ms`, `2 minutes`, `1 min 30 s`, `the failover budget` |
+| `for DURATION` after any fault | `I cut the heartbeat network of node1 for 1 minute` injects, waits and heals |
+| Names without `node`, `network` or quotes | `I kill corosync on node1`, `the ring0 network`, `web runs on node2` |
+| The only service or DRBD resource needs no name | `the service stays on node1`, `no data is lost` |
+| A fault that names no network affects all networks | `I drop 30% of packets on node1` |
+| A `Then` step that needs a deadline and has none gets the failover budget | `node1 rejoins the cluster` |
+| A `Then` step may name the earlier step to count from, by a part of its text | `node1 is fenced within 20 seconds after "power off"`, `nobody is fenced, counted from "hangs"` |
+
+The grammar does not guess. A step is accepted only if each of its words, negations and numbers is accounted for by exactly
+one step. Otherwise it is refused before anything runs, with the step to write instead. `the failed node` and `NODE fails`
+are refused in this way. The step that brings a topology up must be written as listed.
 """
 
 _SETUP, _WAITING, _ANY_FAULT = "Cluster setup and expectations", "Waiting and scheduling", "Any fault, and chaos"
@@ -88,6 +107,10 @@ _FUNCTION_TOPICS = {
     "software_started_one_by_one": _FAULT_TOPICS["admin"],
     "cleaned_up": _FAULT_TOPICS["admin"],
     "lost_sight": _CLUSTER,
+    "not_fenced": _CLUSTER,
+    "is_healthy": _CLUSTER,
+    "no_failover": _SERVICES,
+    "stays_on": _SERVICES,
     "is_fenced_within_budget": _CLUSTER,
     "no_split_brain": _INVARIANTS,
     "somebody_is_fenced": _CLUSTER,
@@ -98,7 +121,8 @@ _FUNCTION_TOPICS = {
 _TOPICS = {
     _SETUP: "The step that ends in `with` takes a YAML doc string, which is merged into the topology. An empty mapping "
     "removes a setting: `fencing: {delay: {}}`. `may also be violated` allows a violation without requiring it, for "
-    "a seeded defect that causes it only in some runs.",
+    "a seeded defect that causes it only in some runs. `is healthy` and `runs on` only check: if they do not hold, the "
+    "run is INVALID.",
     **dict.fromkeys(_FAULT_TOPICS.values(), ""),
     _FAULT_TOPICS["process"]: "`is left alone` ends `dies again and again`: the daemon is no longer killed. "
     "`PERCENT % busy` is an ordinary load, which the cluster must tolerate. `is overloaded` is a real-time load that "
@@ -113,7 +137,7 @@ _TOPICS = {
     _WAITING: "A scenario with `at every moment between` runs once without the inner step. It then runs once more for "
     "each event between the two moments, with the inner step right after that event. This needs "
     "[virtual time](../explanation/virtual-time.md) and the tag `@virtual`. `the fault is over` waits until all "
-    "faults with a duration have ended.",
+    "faults with a duration have ended, and needs an earlier step with one.",
     _SERVICES: "`saw no more than a pause` needs a client machine that mounts the service, as in the topology "
     "`ha-nfs`. It checks that, since the scenario began, the client got no error and no pause above N seconds. "
     "`the service` is the one in the first `Given` step. A step without a deadline allows its `failover_budget`. "
@@ -128,7 +152,8 @@ _TOPICS = {
     "first wait for a failover, a failback and the end of timed faults. With one, the state must be reached in time, "
     "and last while the cluster reacts, up to the deadline. `has the VIP` also requires that no other node has it. "
     "A node that hangs still holds its VIP and mounts, and one that is off holds nothing. The cluster has quorum if "
-    "a running member has.",
+    "a running member has. `keeps quorum` requires that one and the same node has not lost it since the preceding "
+    "`When` steps.",
     _INVARIANTS: "All [invariants](invariants.md) are checked in every scenario. These steps check one of them at a "
     "particular point. `where it belongs` is about placement and ordering constraints, `a history of its own` is a "
     "DRBD split brain, and `announced itself` means gratuitous ARP.",
@@ -182,7 +207,7 @@ def _placeholders() -> list[tuple[str, str]]:
         (
             "NETWORK",
             "All networks with a role (`heartbeat network`, `service network`, `storage network`, "
-            '`management network`), or one network by name (`network "ring-a"`).',
+            '`management network`), one network by name (`network "ring-a"`), or all (`whole network`).',
         ),
         ("TOPOLOGY", "The name of a topology, or the path of its file."),
         ("SERVICE, LUN, RESOURCE, DRBD, UNIT, PINGED", "A name from the topology."),

@@ -78,12 +78,17 @@ class Form:
         """The meaning of ``tokens``."""
         return meaning_of(self.tokens)
 
+    @functools.cached_property
+    def terms(self) -> frozenset[str]:
+        """The words of ``tokens``, without arguments and prepositions."""
+        return frozenset(self.meaning) - {*ARGUMENTS, *_PREPOSITIONS}
+
     def pairs(self, tokens: Sequence[Token]) -> Iterator[tuple[Token, Token]]:
         """Yield (own argument, the argument of ``tokens`` that takes its place)."""
         for word in ARGUMENTS:
-            yield from zip(
-                *([each for each in side if each.word == word] for side in (self.tokens, tokens)), strict=False
-            )
+            own, given = ([token for token in side if token.word == word] for side in (self.tokens, tokens))
+            if len(given) <= len(own):  # otherwise it is open which of them is meant
+                yield from zip(own, given, strict=False)
 
     def fits(self, tokens: Sequence[Token], written: Sequence[Token]) -> bool:
         """Return whether ``tokens``, of the same meaning, have the fixed arguments, and were ``written`` in due order.
@@ -161,11 +166,10 @@ def forms_of(pattern: str) -> tuple[Form, ...]:
         slots = tuple(map(_slot, _SLOT.finditer(expanded)))
         literal = re.sub(r"(?<=\w)\?|\\(?=\W)", "", _SLOT.sub("\0", expanded))
         template = literal.replace("{", "{{").replace("}", "}}").replace("\0", "{}")
-        indices = [index for index, slot in enumerate(slots) if slot.word]
-        tokens = [
-            token._replace(value=f"#{indices.pop(0)}") if token.is_open and indices else token
-            for token in pattern_tokens(template.format(*(slot.word for slot in slots)))
-        ]
+        tokens = list(pattern_tokens(template.format(*(slot.word for slot in slots))))
+        for index, slot in enumerate(slots):
+            if own := next((token for token in tokens if token[:2] == (slot.word, "")), None):
+                tokens[tokens.index(own)] = own._replace(value=f"#{index}")
         tokens += [Token("drbd") for slot in slots if slot.name in ("drbd", "resource")]
         forms += [Form(template, slots, each) for each in _omissions(tokens)]
     return tuple(forms)

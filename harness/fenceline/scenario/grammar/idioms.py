@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import functools
-from collections.abc import Iterable, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 
 from fenceline.scenario.grammar import vocabulary
 from fenceline.scenario.grammar.forms import meaning_of
@@ -14,9 +14,8 @@ _MAX_REWRITES = 4
 
 
 @functools.cache
-def _rules(with_hints: bool) -> list[tuple[Tokens, Tokens]]:
-    tables = (vocabulary.IDIOMS, vocabulary.HINTS) if with_hints else (vocabulary.IDIOMS,)
-    return [(pattern_tokens(old), pattern_tokens(new)) for table in tables for old, new in entries(table)]
+def _rules(table: str) -> list[tuple[Tokens, Tokens]]:
+    return [(pattern_tokens(old), pattern_tokens(new)) for old, new in entries(getattr(vocabulary, table))]
 
 
 def _without(tokens: Sequence[Token], wanted: Iterable[Token]) -> tuple[list[Token], list[Token]]:
@@ -41,17 +40,32 @@ def _rewritten(tokens: Tokens, old: Tokens, new: Tokens) -> Tokens | None:
     return None if any(token.word in present for token in added) else (*rest, *added)
 
 
-def rewritings(tokens: Tokens, with_hints: bool = False) -> dict[Tokens, int]:
-    """Return all that ``tokens`` can be rewritten to, themselves included, with the number of rewrites needed."""
+def _applications(tokens: Tokens, rules: Iterable[tuple[Tokens, Tokens]]) -> Iterator[Tokens]:
+    words = {token.word for token in tokens}
+    results = (_rewritten(tokens, old, new) for old, new in rules if all(token.word in words for token in old))
+    return (result for result in results if result is not None)
+
+
+def equivalents(tokens: Tokens, limit: int = _MAX_REWRITES) -> dict[Tokens, int]:
+    """Return all that up to ``limit`` idioms make of ``tokens``, themselves included, with the number of idioms."""
     found, latest, seen = {tokens: 0}, [tokens], set()
-    for depth in range(1, _MAX_REWRITES + 1 - with_hints):
-        earlier, latest = latest, []
-        for source in earlier:
-            words = {token.word for token in source}
-            for old, new in _rules(with_hints):
-                result = _rewritten(source, old, new) if all(token.word in words for token in old) else None
-                if result is not None and (key := (meaning_of(result), frozenset(result))) not in seen:
-                    seen.add(key)
-                    found.setdefault(result, depth)
-                    latest.append(result)
+    for depth in range(1, limit + 1):
+        results, latest = [result for each in latest for result in _applications(each, _rules("IDIOMS"))], []
+        for result in results:
+            if (key := (meaning_of(result), frozenset(result))) not in seen:
+                seen.add(key)
+                found.setdefault(result, depth)
+                latest.append(result)
+    return found
+
+
+def guesses(tokens: Tokens) -> dict[Tokens, int]:
+    """Like ``equivalents``, with one hint among the idioms."""
+    found: dict[Tokens, int] = {}
+    for source, depth in equivalents(tokens, 2).items():
+        # A hint need not hold when it is negated.
+        hints = [rule for rule in _rules("HINTS") if Token("no") not in source or Token("no") in sum(rule, ())]
+        for guess in _applications(source, hints):
+            for result, further in equivalents(guess, 1).items():
+                found.setdefault(result, depth + 1 + further)
     return found

@@ -19,11 +19,12 @@ from fenceline.core.places import documentation
 from fenceline.core.spelling import similar_words
 from fenceline.scenario.grammar import vocabulary
 from fenceline.scenario.grammar.forms import Form, Meaning, forms_of, meaning_of
-from fenceline.scenario.grammar.idioms import Tokens, rewritings
+from fenceline.scenario.grammar.idioms import Tokens, equivalents, guesses
 from fenceline.scenario.grammar.tokens import (
     ARGUMENTS,
     DURATION,
     KNOWN_TERMS,
+    TIME,
     Names,
     analyses,
     number_text,
@@ -39,9 +40,12 @@ _COUNTED_FROM = re.compile(
 _LASTING = re.compile(rf"(?P<step>.+?),? for (?P<duration>{DURATION})", re.IGNORECASE)
 _DELAYED = re.compile(rf"(?P<duration>{DURATION})(?P<step> after [^:]+: .+)")
 _MIN_SIMILARITY = 0.5  # the similarity from which a step is suggested
+_MAX_SIMILARITY_GAP = 0.15  # to the best suggestion
 _NO_SUGGESTION = f"list of all steps: `fenceline steps [WORD]`, or {documentation('reference/steps.md')}"
 #: How much a token counts towards the similarity of two steps. Other terms count 1.
 _WEIGHTS = dict.fromkeys(ARGUMENTS, 0.4) | dict.fromkeys(("to", "from", "by", "for", "within", "and", "all"), 0.2)
+#: Two steps that share only these are not alike.
+_VAGUE_TERMS = {*_WEIGHTS, "no", stem("node"), "cluster", "one", "exactly", "can"}
 _NEGATIVE, _HEALING = (set(meaning_of(pattern_tokens(terms))) for terms in (vocabulary.NEGATIVE, vocabulary.HEALING))
 
 
@@ -109,16 +113,16 @@ def _injects(definition: Any) -> bool:
 
 
 def _polarity(kind: str, meaning: Meaning) -> tuple[bool, bool]:
-    """Return (whether a step is negated, whether it heals). Steps that differ in this may be opposites."""
+    """Return (whether a step is negated, whether it heals or expects two owners). Opposites differ in this."""
     negative = _NEGATIVE if kind == "then" else {"no", "never", "without"}
-    negations = sum(word in negative or re.match("un(?!plug|it$|til$)|non", word) is not None for word in meaning)
-    return negations % 2 == 1, kind != "then" and not _HEALING.isdisjoint(meaning)
+    is_negated = sum(word in negative or bool(re.match("un(?!plug|it$|til$)|non", word)) for word in meaning) % 2 == 1
+    if kind == "then":
+        return is_negated != ("two" in meaning), "two" in meaning and not is_negated
+    return is_negated, not _HEALING.isdisjoint(meaning)
 
 
 def _similarity(one: Meaning, other: Meaning) -> float:
-    """Return the weighted share of the tokens that both have, or 0 if they have no term in common."""
-    if not set(one) & set(other) - {*_WEIGHTS, "no", "node"}:
-        return 0.0
+    """Return the weighted share of the tokens that both have."""
     common = sum(_WEIGHTS.get(word, 1) for word in (Counter(one) & Counter(other)).elements())
     return 2 * common / sum(_WEIGHTS.get(word, 1) for word in (*one, *other))
 
@@ -194,7 +198,7 @@ class StepReader:
                 forms.setdefault(form.meaning, []).append((definition, form))
         by_cost: dict[tuple[int, ...], dict[Any, Reading]] = {}
         for rank, written in enumerate(analyses(text, self._names)):
-            for tokens, depth in {} if any(token.is_guess for token in written) else rewritings(written).items():
+            for tokens, depth in {} if any(token.is_guess for token in written) else equivalents(written).items():
                 for definition, form in forms.get(meaning_of(tokens), ()):
                     values = form.values(tokens, self._defaults(kind))
                     reading = Reading(kind, form.text(values), definition)
@@ -204,17 +208,19 @@ class StepReader:
         return list(by_cost[min(by_cost)].values()) if by_cost else []
 
     def suggestions(self, kind: str, text: str) -> list[str]:
-        """Return up to three steps that are most like ``text`` and not its opposite, best first, with their keywords."""
-        scores: dict[str, float] = {}
+        """Return up to three steps that are most like ``text`` and not its opposite, best first, with keywords."""
         lasting = _LASTING.fullmatch(text) if kind == "when" else None
-        for score, definition, form, tokens in self._candidates(kind, text):
-            step = form.text(form.values(tokens, self._defaults(kind)))
-            if lasting and _injects(definition) and "TIME" not in form.meaning:
+        ranked = sorted(self._candidates(kind, text), key=lambda candidate: -candidate[0])
+        steps: dict[Any, str] = {}
+        for score, definition, form, tokens in ranked:
+            if score < ranked[0][0] - _MAX_SIMILARITY_GAP:
+                break
+            keyword = definition.type or kind
+            step = form.text(form.values(tokens, self._defaults(keyword)))
+            if lasting and _injects(definition) and TIME not in form.meaning:
                 step += f" for {number_text(seconds_of(lasting['duration']))} seconds"
-            step = f"{(definition.type or kind).capitalize()} {_in_singular(step)}"
-            scores[step] = max(score, scores.get(step, 0.0))
-        best = sorted(scores, key=lambda step: (-scores[step], step))[:3]
-        return [step for step in best if scores[step] > scores[best[0]] - 0.15]
+            steps.setdefault(definition.step_func, f"{keyword.capitalize()} {_in_singular(step)}")
+        return list(steps.values())[:3]
 
     def _defaults(self, kind: str) -> dict[str, str]:
         """Return the defaults of placeholders. The failover budget is the deadline only of assertions."""
@@ -222,16 +228,24 @@ class StepReader:
 
     def _candidates(self, kind: str, text: str) -> Iterator[tuple[float, Any, Form, Tokens]]:
         """Yield (similarity, definition, form, tokens) for the forms that resemble a rewriting of ``text``."""
-        ways = (rewritings(written, with_hints=True).items() for written in analyses(text, self._names)[:2])
-        for tokens, depth in itertools.chain(*ways):
-            meaning = meaning_of(tokens)
-            for definition, form in self._forms:
-                is_same_kind = definition.type in (None, kind)
-                if not is_same_kind and meaning != form.meaning:
-                    continue
-                similarity = _similarity(meaning, form.meaning)
-                if similarity >= _MIN_SIMILARITY and _polarity(kind, meaning) == _polarity(kind, form.meaning):
-                    yield similarity - 0.03 * depth - 0.1 * (not is_same_kind), definition, form, tokens
+        for written in analyses(text, self._names)[:2]:
+            same = equivalents(written)
+            for tokens, depth in (guesses(written) | same).items():
+                meaning, is_equivalent = meaning_of(tokens), tokens in same
+                words, polarity = set(meaning), _polarity(kind, meaning)
+                for definition, form in self._forms:
+                    if definition.type not in (None, kind):
+                        is_relevant = is_equivalent and meaning == form.meaning  # only the keyword is wrong
+                    else:  # a hint leads to one step, and not to all that resemble it
+                        is_relevant = is_equivalent or (
+                            form.terms <= words and len(words - {*_WEIGHTS} - form.terms) < 2
+                        )
+                    if not is_relevant or words.isdisjoint(form.terms - _VAGUE_TERMS):
+                        continue
+                    similarity = _similarity(meaning, form.meaning) - 0.05 * (not form.fits(tokens, ()))
+                    if similarity >= _MIN_SIMILARITY and polarity == _polarity(kind, form.meaning):
+                        penalty = 0.03 * depth + 0.001 * len(form.slots) + 0.1 * (definition.type not in (None, kind))
+                        yield similarity - penalty, definition, form, tokens
 
     def _misspellings(self, kind: str, text: str) -> list[str]:
         """Return a hint that names the misspelt words of ``text``, if correcting them makes it a step."""
@@ -264,5 +278,6 @@ def is_about(step_text: str, query: str) -> bool:
 
 @functools.cache
 def _terms_for(query: str) -> list[set[str]]:
-    rewritten = rewritings(pattern_tokens(f"NODE NETWORK {query.lower()}"), with_hints=True)
-    return [set(meaning_of(tokens)) - {*ARGUMENTS} for tokens, depth in rewritten.items() if depth < 2]
+    tokens = pattern_tokens(f"NODE NETWORK {query.lower()}")
+    rewritten = guesses(tokens) | equivalents(tokens)
+    return [set(meaning_of(each)) - {*ARGUMENTS} for each, depth in rewritten.items() if depth < 2]

@@ -48,10 +48,12 @@ _SPELLINGS = (
     (r"['’]s\b|(?<=\w)-(?=\w)", " "),
     (r"\bcannot\b|\bcan['’]t\b", "can no"),
     (r"\bwon['’]t\b|n['’]t\b|\bnot\b", " no"),
-    (r"\bthe (?=(?:cluster )?(?:nodes|services|resources|faults)\b)", "all "),
+    (r"\bthe (?:two (?=nodes))?(?=(?:cluster )?(?:nodes|services|resources|faults)\b)", "all "),
     # "I power NODE back on" becomes "I power back on NODE".
     (r"^(i \w+) (.+?)((?: back)? (?:on|off|up|down|in|back|online))(?=(?: again)?(?: for TIME)?$)", r"\1\3 \2"),
     (r"^i run\b", "i execute"),
+    (r"\bgoes\b", "go"),
+    (r"\b(?:fenc|stonith)\w* (?:(?:should|must|happens?|occurs?|completes?) )*before\b", "fence_first"),
 )
 
 
@@ -69,11 +71,6 @@ class Token(NamedTuple):
     value: str = ""
     is_guess: bool = False
     after: str = ""
-
-    @property
-    def is_open(self) -> bool:
-        """Whether this is an argument without a value."""
-        return self.word in ARGUMENTS and not self.value
 
 
 @dataclass(frozen=True)
@@ -117,7 +114,7 @@ class Names:
 def stem(word: str) -> str:
     """Return the part of ``word`` that its regular inflections share."""
     word = re.sub(r"(?<=\w\w)ie[sd]$", "y", word)
-    return re.sub(r"(?<=\w)(\w)\1$", r"\1", re.sub(r"(?<=\w\w\w)(?:e?ed|ing|es|e|(?<!s)s)$", "", word))
+    return re.sub(r"(?<=\w\w)(\w)\1$", r"\1", re.sub(r"(?<=\w\w\w)(?:e?ed|ing|es|e|(?<!s)s)$", "", word))
 
 
 def seconds_of(duration: str) -> Decimal:
@@ -153,7 +150,7 @@ def _argument_rules(names: Names, quotes: str) -> Iterator[tuple[str, str, Token
         yield rf'(?:(?:the )?{_MACHINE} )?(?-i:"{re.escape(name)}"|{re.escape(name)})', "", Token(NODE, f"node {name}")
     yield rf"(?:node )?({_MACHINE}-?\d+)", "", Token(NODE, "node {}")  # so that the message lists the topology's nodes
     vague = "failed|fenced|crashed|isolated|dead|new active|same|affected|partitioned|minority|hung|frozen"
-    yield rf"(?:the|that) (?:(?:{vague}) )?node|it", "", Token(NODE, NODE, True)
+    yield rf"(?:the|that) (?:(?:{vague}) )?node|it|the minority (?:partition|side)", "", Token(NODE, NODE, True)
     for role, aliases in _NETWORK_ROLES.items():
         yield rf"(?:{aliases})(?: {_LINK})+", "", Token(NETWORK, f"{role} network")
     for alias, name in names.networks.items():
@@ -167,6 +164,7 @@ def _argument_rules(names: Names, quotes: str) -> Iterator[tuple[str, str, Token
     yield "network (?:cable|link)", "", Token(NETWORK, "NETWORK", True)
     everything = rf"(?:network(?:s| {_LINK})?|traffic|connectivity|communication|(?:connection|link)s?(?= between))"
     yield rf"(?:all (?:of )?(?:the |its )?|whole |entire )?{everything}", "", Token(NETWORK, WHOLE_NETWORK)
+    yield r'(?<=the )"?([\w-]+)"? network', "", Token(NETWORK, 'network "{}"')  # the message will list the real ones
     yield quotes, "", Token(NAME, "{}")
     if "seconds" in names.defaults:
         yield "(?:the|its) (?:failover )?budget", "", Token(TIME, names.defaults["seconds"])

@@ -14,13 +14,15 @@ GRAMMATICAL = (
 #: Prepositions that only attach an argument. Unlike "to", "from", "by", "for" and "within", they give it no role.
 LINKING = "of on in at into"
 #: Terms that turn an assertion into its opposite.
-NEGATIVE = "no, never, without, nowhere, lose, stop, fail, down, exceed, two"
+NEGATIVE = "no, never, nothing, without, nowhere, lose, stop, fail, down, exceed, least"
 #: Terms of the steps that end a fault.
-HEALING = "restore, heal, start, resume, power_on, back, up, out, work, allow, open, replace, clean"
+HEALING = "restore, heal, start, resume, power_on, back, up, out, work, allow, open, replace, clean, remove, clear"
 
 #: Adjacent words with the same meaning. The longest entry wins.
 SYNONYMS = {
-    "": "again, any more, anymore, by administrator, occur, happen, take place, expect",
+    "": "again, any more, anymore, by administrator, occur, happen, take place, expect, "
+    "own, hold, held, own by, held by, assign to, bound to, belong to",
+    "not_only": "no only",
     "no": "no longer, none, zero, neither, fail to",
     "no node": "nobody, no one, none of all node",
     "never": "at no time, at no point, no ever",
@@ -34,8 +36,9 @@ SYNONYMS = {
     "always": "at all time, at any time, at any point, ever, throughout, whole time",
     "at_once": "at once, at same time, simultaneously, concurrently",
     "repeatedly": "again and again",
-    "at_most": "at most, less than, no more than, no longer than, under, below, shorter than, <, <=",
-    "exceed": "more than, longer than, above, at least, greater than, >, >=",
+    "at_most": "at most, no more than, no longer than, <=",
+    "at_most TIME": "less than TIME, under TIME, below TIME, shorter than TIME, < TIME",
+    "exceed": "more than, longer than, above, greater than, >",
     "within": "in less than, in under, in at most, in no more than, within at most, no later than",
     "within TIME": "in TIME",
     "for TIME": "during TIME, last TIME, for next TIME",
@@ -72,10 +75,11 @@ SYNONYMS = {
     "unplug": "pull",
     "restore": "reconnect, unblock, plug in, plug back in, re establish, reestablish",
     "heal": "repair, fix, resolve, undo, undone, revert",
+    "remove packet drop": "stop drop packet, stop packet lose, stop packet loss",
     "split": "partition",
     "isolate": "separate",
     "other": "rest, rest of cluster, peer, other node, all other node",
-    "hear": "heard, talk to, communicate with, see",
+    "hear": "heard, talk to, communicate with, see, communicate",
     "interface": "nic",
     "late": "delay, latency",
     "late TIME": "delay by TIME",
@@ -88,7 +92,6 @@ SYNONYMS = {
     "vip": "virtual ip, floating ip, service ip, cluster ip, vip address, virtual ip address, floating ip address",
     "filesystem": "file system, shared filesystem, shared file system",
     "no mount": "unmount",
-    "own": "hold, held, own by, held by, assign to, bound to, belong to, present, acquire",
     "fence": "stonith, shot",
     "failover": "fail over, switch over",
     "move": "migrate",
@@ -104,14 +107,14 @@ SYNONYMS = {
     "quorum": "quorate",
     "no quorum": "inquorate, non quorate, lack quorum",
     "survivor": "surviving partition, surviving node, remaining node, majority partition, surviving side",
-    "healthy": "recover, fully recover, healthy state, back to normal, return to normal, return to healthy state",
+    "healthy": "recover, healthy state, back to normal, return to normal, return to healthy state",
     "rejoin": "rejoin cluster, join cluster, re join, re join cluster",
     "split_brain": "split brain",
     "record": "data, write, transaction",
     "acknowledge": "commit, confirm",
     "survive": "preserve, intact",
-    "sync": "up to date, uptodate, synchronize, synchronise, resync, resynchronize, resynchronise, fully sync",
-    "drbd": "both replica, drbd replica, drbd device, drbd resource, drbd disk, drbd volume",
+    "sync": "up to date, uptodate, synchronize, synchronise, resync, resynchronize, resynchronise",
+    "drbd": "both replica, both drbd replica, drbd replica, drbd device, drbd resource, drbd volume",
     "drbd link": "replication link, drbd connection, drbd replication, drbd replication link",
 }
 
@@ -122,10 +125,10 @@ IDIOMS = {
     # machines
     "NODE power cut": "NODE crash, NODE power lose, NODE power fail, NODE power unplug, NODE power kill, "
     "NODE power failure, NODE abrupt power cut, NODE abrupt crash, NODE abrupt shutdown, NODE power remove",
-    "NODE power_on": "NODE power restore, NODE power back, NODE boot, NODE boot up, NODE start",
+    "NODE power_on": "NODE power restore, NODE power restore to, NODE power back, NODE boot, NODE boot up, NODE start",
     "all node power cut at_once": "all node power cut, two node power cut at_once",
     "all node power_on": "cluster power_on",
-    "NODE panic": "NODE kernel crash, NODE kernel panic",
+    "NODE panic": "kernel NODE crash, kernel NODE panic",
     "NODE reboot": "NODE restart, NODE graceful reboot",
     "NODE reset": "NODE abrupt reboot, NODE abrupt reset",
     "NODE shutdown": "NODE graceful shutdown",
@@ -134,8 +137,8 @@ IDIOMS = {
     "cpu busy with NUMBER %, cpu busy by NUMBER %, cpu overload with NUMBER %, cpu overload by NUMBER %, "
     "cpu put busy NUMBER %, cpu run NUMBER %",
     # processes
-    "daemon kill": "daemon crash, daemon process kill, daemon process crash, daemon abrupt kill",
-    "daemon hang": "daemon process hang",
+    "daemon kill": "daemon crash, process daemon kill, process daemon crash, daemon abrupt kill",
+    "daemon hang": "process daemon hang",
     "NAME process kill": "NAME kill, NAME crash, NAME process crash",
     "NAME process hang": "NAME hang",
     "corosync alone stop": "corosync stop, corosync service stop",
@@ -146,20 +149,25 @@ IDIOMS = {
     "NETWORK cut": "NETWORK down, NETWORK fail, NETWORK lose, NETWORK unplug, NETWORK disconnect, NETWORK failure, "
     "NETWORK disconnect from, NETWORK isolate from",
     "NODE whole network cut": "NODE isolate, NODE disconnect",
+    "NETWORK split": "cluster split",
     "NETWORK restore": "NETWORK heal, NETWORK back, NETWORK up, NETWORK healthy",
     "NODE NETWORK restore": "NODE restore to NETWORK",
-    "NETWORK split NODE and other": "NODE split from other NETWORK, NODE isolate from other NETWORK",
+    "NETWORK split NODE and other": "NODE split from other NETWORK, NODE isolate from other NETWORK, "
+    "NETWORK split isolate NODE",
     "whole network split NODE and other": "NODE split from other, NODE isolate from other, NODE split from cluster, "
     "NODE isolate from cluster",
     "NODE and NODE no hear all other": "between NODE and NODE cut, between NODE and NODE split, NODE split from NODE, "
-    "NODE isolate from NODE, NODE and NODE can no hear all other, between NODE and NODE packet drop",
-    "heartbeat network fall apart all node alone": "heartbeat network cut, heartbeat network cut between all node",
-    "split heal": "NETWORK split heal, split remove, split end",
+    "NODE isolate from NODE, NODE and NODE can no hear all other, between NODE and NODE packet drop, "
+    "NODE disconnect from NODE, NODE and NODE split, NODE and NODE can no hear, NODE and NODE can no reach all other",
+    "heartbeat network fall apart all node alone": "heartbeat network cut",
+    "NETWORK fall apart all node alone": "NETWORK cut between all node, NETWORK split between all node",
+    "split heal": "whole network split heal, split remove, split end",
     "all fault heal": "all heal, all fault remove, all fault clear",
-    "packet drop": "packet lose",
+    "packet drop": "packet lose, cause packet lose to",
     "packet lose": "packet drop",
+    "100 % packet drop": "all packet drop",
     "NUMBER % NETWORK packet drop": "NUMBER % NETWORK drop, NUMBER % NETWORK lose",
-    "packet late": "late",
+    "packet late": "late, cause late to",
     "iscsi target stop": "iscsi target down, iscsi target fail",
     "iscsi target start": "iscsi target restore, iscsi target back",
     "drbd link cut": "drbd link down, drbd link fail, drbd link disconnect, drbd link lose",
@@ -167,11 +175,11 @@ IDIOMS = {
     # services
     "failover": "move, relocate, failover elsewhere, failover complete",
     "failover within TIME": "failover take at_most TIME",
-    "NAME failover": "vip failover, NAME vip failover",
+    "NAME failover": "vip failover, NAME vip failover, survivor takeover, NAME survivor takeover, other takeover",
     "NAME failover to NODE": "failover to NODE, NAME takeover NODE, takeover NODE, NAME takeover by NODE, "
-    "vip takeover NODE, vip takeover by NODE",
+    "vip takeover NODE, vip takeover by NODE, NODE become the active node",
     "NAME failover within TIME": "failover within TIME",
-    "NAME run NODE": "NAME NODE, NAME active NODE, NAME up and run NODE, NAME answer from NODE",
+    "NAME run NODE": "NAME NODE, NAME active NODE, NAME up and run NODE, NAME answer from NODE, NODE is the active node",
     "NAME stay NODE": "NAME stay run NODE",
     "NAME restart place": "NAME restart",
     "NAME answer": "NAME up, NAME back, NAME online, NAME healthy, NAME restore, NAME become answer, vip answer, "
@@ -179,27 +187,34 @@ IDIOMS = {
     "NAME no answer for TIME": "NAME down for TIME, NAME stay down for TIME",
     "NAME no interrupt": "NAME stay answer, NAME stay up, NAME stay online, NAME never interrupt, no downtime, "
     "NAME no downtime, no interrupt, NAME stay answer without interrupt",
+    "downtime": "client hear downtime, client cause downtime, client downtime, the client hear downtime",
     "at_most": "no exceed, stay at_most",
     "downtime at_most TIME": "downtime within TIME, downtime stay within TIME, down for at_most TIME, "
     "no answer for at_most TIME, interrupt for at_most TIME, downtime for at_most TIME",
     # owners
-    "vip": "vip own, vip run, vip active",
+    "vip": "vip acquire, vip present, vip run, vip active",
     "NODE vip": "only NODE vip",
     "NODE filesystem mount only": "NODE filesystem mount exclusively",
     "exactly one node": "one node, only one node, one and only one node",
     "never two node": "no two node, never two node at_once, no two node always, only one node always",
+    "fail count exactly NUMBER": "fail count NUMBER",
     "node fence": "fence",
     "NODE fence": "NODE fence by cluster, NODE cluster fence",
     "no fence for TIME": "no fence within TIME",
+    "nothing taken over before fence": "fence_first takeover, fence_first failover, fence_first any takeover",
     "no split_brain": "never split_brain",
     "cluster quorum": "quorum",
-    "cluster no quorum": "cluster lose quorum",
+    "cluster no quorum": "cluster lose quorum, no node quorum",
+    "stay quorum": "no lose quorum, never lose quorum",
     "quorum": "regain quorum",
     "cluster healthy": "all node online and healthy, cluster become healthy, cluster up and healthy",
     "NODE rejoin": "NODE online, NODE back cluster",
     # data
     "no acknowledge record lose": "no record lose, never record lose, all record survive, record survive, "
-    "all acknowledge record survive",
+    "all acknowledge record survive, all acknowledge record present, all record present, "
+    "no record missing, no acknowledge record missing",
+    "sync": "fully sync",
+    "healthy": "fully healthy",
     "drbd sync": "drbd back sync, drbd sync two node, drbd become sync, drbd finish sync, drbd connect and sync",
     "drbd primary become": "drbd primary, drbd promote, drbd promote to primary",
 }
@@ -214,9 +229,10 @@ HINTS = {
     "NETWORK split two halves": "split, split_brain",
     "all fault heal": "heal, restore, remove, clear, stop drop, stop late, stop busy",
     "iscsi target stop": "storage network cut, storage network no answer",
-    "topology NAME up and NAME answer": "topology, cluster with, node cluster, cluster up, cluster run, NAME cluster",
-    "cluster healthy": "all node online, two node online, cluster quorum, drbd sync, all node up, NAME answer",
-    "NAME run NODE": "NODE vip, NODE active, NODE primary, NODE filesystem mount",
+    "topology NAME up and NAME answer": "topology, cluster with, node cluster, two node cluster with drbd and vip, cluster up, cluster run, NAME cluster, "
+    "NAME cluster up",
+    "cluster healthy": "all node online, two node online, cluster quorum, drbd sync, all node up, NAME answer, NAME run",
+    "NAME run NODE": "NAME run survivor, NAME run other, NODE vip, NODE active, NODE primary, NODE filesystem mount",
     "NAME failover": "NODE failover, failover from NODE, failback, fail back",
     "NAME answer": "NAME run",
     "NAME stop answer": "NAME down, NAME no answer",
@@ -225,5 +241,8 @@ HINTS = {
     "no": "never",
     "never two node": "exactly one node always, no split_brain",
     "two node": "split_brain",
+    "no daemon run two node": "NAME run exactly one node, NAME run never two node",
     "NODE fence": "NODE power cut, NODE reboot, NODE reset",
+    "node fence": "one node fence, exactly one node fence",
+    "nothing taken over before fence": "fence_first, NODE fence_first NODE takeover, NODE fence_first NAME failover",
 }
