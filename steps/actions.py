@@ -9,7 +9,7 @@ import shlex
 from typing import Any
 
 from fenceline.api.scenario import Scenario
-from fenceline.api.step_patterns import networks, phrase, when
+from fenceline.api.step_patterns import NUMBER, networks, phrase, when
 from fenceline.chaos.executor import run_chaos
 from fenceline.chaos.schedule import resolve_roles
 from fenceline.core.errors import FaultError
@@ -33,29 +33,22 @@ def as_many_dropped_as_tolerated(context: ScenarioContext, network: str) -> None
         context.faults.inject("packet-drop", network=name, percent=round(100 * share, 1))
 
 
+@when(phrase(rf"the packets on the <network> are (?P<delay>{NUMBER}) ms late"))
+@injects("packet-delay")
+def all_packets_late(context: ScenarioContext, network: str, delay: str) -> None:
+    topology = context.cluster.topology
+    for name in networks(topology, network):
+        for node in (node for node in topology.nodes if name in topology.networks_of(node)):
+            context.faults.inject("packet-delay", node=node, network=name, delay=float(delay) / 1000)
+
+
 @when(phrase(r"the <network> splits at random, seed (?P<seed>\d+), for <seconds>"))
 @injects("partition")
 def split_at_random(context: ScenarioContext, network: str, seed: str, seconds: str) -> None:
     topology = context.cluster.topology
-    context.faults.inject(
-        "partition",
-        groups=shapes.random_groups(topology.cluster_nodes, int(seed)),
-        networks=networks(topology, network),
-    )
-    context.clock.sleep(float(seconds))
-    context.faults.heal("partition")
-
-
-@when(phrase(r"the <network> of <node> is cut for <seconds>"))
-@injects("network-cut")
-def cut_for_a_while(context: ScenarioContext, network: str, node: str, seconds: str) -> None:
-    """Cut the network briefly, as while a bond fails over or a cable is replugged."""
-    cables = {"node": context.node(node), "networks": networks(context.cluster.topology, network)}
-    start_s = context.clock.now()
-    context.faults.inject("network-cut", **cables)
-    # confirming the fault has used part of the time
-    context.clock.sleep(max(0.0, start_s + float(seconds) - context.clock.now()))
-    context.faults.heal("network-cut", **cables)
+    groups = shapes.random_groups(topology.cluster_nodes, int(seed))
+    with context.faults.lasting(float(seconds)):
+        context.faults.inject("partition", groups=groups, networks=networks(topology, network))
 
 
 @when("the cluster software is stopped on one node after the other")
@@ -116,7 +109,7 @@ def _fault_parameters(context: ScenarioContext, fault: str, parameters: str) -> 
     return resolve_roles(fault, arguments, context.node)
 
 
-@when(phrase(r'the fault "(?P<fault>[^"]+)" is injected with (?P<parameters>\S+=.+|\'.+)'))
+@when(phrase(r'the fault "(?P<fault>[^"]+)" is injected with (?P<parameters>(?!.*\sfor\s\d)\S+=.+|\'.+)'))
 @plans(lambda context, texts: [make_fault(texts["fault"], **_fault_parameters(context, **texts))])
 def fault_is_injected(context: ScenarioContext, fault: str, parameters: str) -> None:
     """Inject a fault with parameters written as for ``fenceline fault inject``, if none of its own steps can express

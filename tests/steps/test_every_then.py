@@ -28,6 +28,7 @@ def test_every_then_step_has_its_tests(colour):
     text = "".join(path.read_text() for path in Path(__file__).parent.glob("test_*.py"))
     covered = {
         *re.findall(rf"\b{colour}\(\s*\w+\.(\w+)", text),
+        *re.findall(r"\b(?:Case|takeover)\(\s*\w+\.(\w+)", text),  # test_properties.py runs these in both colours
         *BROKEN,
         *re.findall(rf'\b{colour}\(\s*invariant_holds\("([^"]+)"\)', text),
     }

@@ -178,8 +178,6 @@ def _holding(
                 return f"{describe_resource(key)} is on {' and '.join(holders) or 'no node'}"
             if not wanted([node for node in holders if history.power_at(node, ns) == ON]):
                 return f"{describe_resource(key)} is on a node that is not running"
-            if holders != _holders(history, keys[0], ns) and not wanted([*holders, ""]):
-                return f"its {noun}s are on different nodes"
         return ""
 
     return _lasting(history, window, f"the {noun} of {service} {whom}", problem)
@@ -190,11 +188,13 @@ def holds(
     history: History, window: Expectation, service: str, kind: str, node: str | None = None, exclusive: bool = True
 ) -> Observation:
     """`node`, or else one node, holds the service's resources of the `kind` "address" or "mount"."""
+    whom = f"{'only ' * exclusive}on {node or 'one node'}"
+    keys = (key for key in resource_keys(history.topology.services[service]) if key[0] == kind)
+    node = node or first(holder for key in keys for holder in _holders(history, key, window.t_ns))
 
     def is_wanted(holders: list[str]) -> bool:
-        return bool(holders) and (node is None or node in holders) and (len(holders) == 1 or not exclusive)
+        return node in holders and (len(holders) == 1 or not exclusive)
 
-    whom = f"{'only ' * exclusive}on {node or 'one node'}"
     return _holding(history, window, service, kind, is_wanted, whom)
 
 

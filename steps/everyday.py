@@ -1,0 +1,64 @@
+"""Then steps that name no node or no time, as people write them before they know either."""
+
+from __future__ import annotations
+
+from fenceline.api.scenario import Scenario
+from fenceline.api.step_patterns import optional_seconds, phrase, then, then_now_or_within
+from fenceline.model.verdict import Harm
+from fenceline.scenario.context import ScenarioContext
+from fenceline.scenario.step_requirements import detects, needs
+
+
+@then_now_or_within("exactly one node owns the VIP")
+@then_now_or_within("exactly one node owns the VIP of <service>")
+def one_vip_owner(context: ScenarioContext, service: str | None = None, seconds: str | None = None) -> None:
+    """Assert that one running node has all addresses of the service, and that no other powered node has any.
+
+    This is a state, like ``NODE has the VIP``: it holds once the cluster has reacted, or from the deadline on.
+    """
+    Scenario(context).expect("holds", service=service, kind="address", within_s=optional_seconds(seconds))
+
+
+@then_now_or_within("the file system is mounted on exactly one node")
+@then_now_or_within("the file system of <service> is mounted on exactly one node")
+def one_mount(context: ScenarioContext, service: str | None = None, seconds: str | None = None) -> None:
+    """Like ``one_vip_owner``, for the file systems of the service."""
+    Scenario(context).expect("holds", service=service, kind="mount", within_s=optional_seconds(seconds))
+
+
+@then("no failover occurs")
+@then(phrase("no failover occurs for <seconds>"))
+@then(phrase("<service> does not fail over"))
+@then(phrase("<service> does not fail over for <seconds>"))
+def no_failover(context: ScenarioContext, service: str | None = None, seconds: str | None = None) -> None:
+    """Without a service, this applies to all that run on one node at a time."""
+    services, for_s = context.cluster.topology.services, optional_seconds(seconds)
+    names = [service] if service else [name for name in services if services[name].active == "one"]
+    for name in names or [context.service]:
+        Scenario(context).expect("does not fail over", service=name, for_s=for_s)
+        for_s = for_s and 0.0  # the windows of the others have lasted as long
+
+
+@then(phrase("<service> stays on <node>"))
+def stays_on(context: ScenarioContext, service: str, node: str) -> None:
+    Scenario(context).expect("stays", service=service, node=node)
+
+
+@then(phrase("<node> is not fenced"))
+def not_fenced(context: ScenarioContext, node: str) -> None:
+    """Like ``nobody is fenced``, for one node."""
+    Scenario(context).expect_not_fenced(node)
+
+
+@then("the cluster keeps quorum")
+@then(phrase("<node> keeps quorum"))
+@needs("quorum")
+def keeps_quorum(context: ScenarioContext, node: str | None = None) -> None:
+    Scenario(context).expect("keeps quorum", node=node)
+
+
+@then("the cluster is healthy")
+@detects(Harm.NO_RECOVERY)
+def is_healthy(context: ScenarioContext) -> None:
+    """Like ``the cluster has recovered within``, once the cluster has reacted. A node that is still off fails it."""
+    Scenario(context).expect_state(lambda: "; ".join(context.cluster.problems()), "a healthy cluster")
