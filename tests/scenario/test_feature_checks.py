@@ -311,3 +311,24 @@ def test_a_feature_may_be_anywhere(tmp_path):
     )
     assert done.returncode == 0, done.stdout
     assert "my.feature::test_s" in done.stdout
+
+
+@pytest.mark.integration
+def test_a_run_shows_the_outlines_values_and_the_steps_as_written(tmp_path):
+    done = session(
+        tmp_path,
+        f"""
+        Feature: F
+          @verdict-PASS
+          Scenario Outline: Standby for <time>
+            {UP}
+            When I put rs-02 into standby for <time>
+            And the fault is over
+            Examples:
+              | time  |
+              | 100ms |
+    """,
+    )
+    assert done.code == 0, done.output
+    (log,) = tmp_path.rglob("*standby-for-100ms*/events.jsonl")
+    assert "When I put rs-02 into standby for 100ms" in log.read_text() and "fault.healed" in log.read_text()

@@ -44,8 +44,8 @@ This page lists every step that a scenario can use, by topic. Words in capitals 
 
 ## Grammar
 
-A step need not be written as it is listed. These rules apply to your own steps and to those of plug-ins too. A run prints
-`read as:` under each step that used one.
+A step need not be written as it is listed. These rules apply to your own steps and to those of plug-ins too. A run
+prints `read as:` under each step that used one.
 
 | Rule | Example |
 |---|---|
@@ -57,11 +57,13 @@ A step need not be written as it is listed. These rules apply to your own steps 
 | The only service or DRBD resource needs no name | `the service stays on node1`, `no data is lost` |
 | A fault that names no network affects all networks | `I drop 30% of packets on node1` |
 | A `Then` step that needs a deadline and has none gets the failover budget | `node1 rejoins the cluster` |
-| A `Then` step may name the earlier step to count from, by a part of its text | `node1 is fenced within 20 seconds after "power off"`, `nobody is fenced, counted from "hangs"` |
+| A `Then` step may count from an earlier step, named by a part of its text | `nobody is fenced, counted from "hangs"` |
 
-The grammar does not guess. A step is accepted only if each of its words, negations and numbers is accounted for by exactly
-one step. Otherwise it is refused before anything runs, with the step to write instead. `the failed node` and `NODE fails`
-are refused in this way. The step that brings a topology up must be written as listed.
+`within 20 seconds after "power off"` is the same as `within 20 seconds, counted from "power off"`.
+
+The grammar does not guess. A step is accepted only if each of its words, negations and numbers is accounted for by
+exactly one step. Otherwise it is refused before anything runs, with the step to write instead. `the failed node` and
+`NODE fails` are refused in this way. The step that brings a topology up must be written as listed.
 """
 
 _SETUP, _WAITING, _ANY_FAULT = "Cluster setup and expectations", "Waiting and scheduling", "Any fault, and chaos"

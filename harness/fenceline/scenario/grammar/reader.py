@@ -24,6 +24,7 @@ from fenceline.scenario.grammar.tokens import (
     ARGUMENTS,
     DURATION,
     KNOWN_TERMS,
+    NODE,
     TIME,
     Names,
     analyses,
@@ -39,6 +40,8 @@ _COUNTED_FROM = re.compile(
 )
 _LASTING = re.compile(rf"(?P<step>.+?),? for (?P<duration>{DURATION})", re.IGNORECASE)
 _DELAYED = re.compile(rf"(?P<duration>{DURATION})(?P<step> after [^:]+: .+)")
+_DESCRIBES_CLUSTER = re.compile(r'topology|node (?:\w+ )*cluster|cluster (?:with|of|using|")|" cluster', re.IGNORECASE)
+_BRING_UP = 'Given the topology "TOPOLOGY" is up and "SERVICE" is answering'
 _MIN_SIMILARITY = 0.5  # the similarity from which a step is suggested
 _MAX_SIMILARITY_GAP = 0.15  # to the best suggestion
 _NO_SUGGESTION = f"list of all steps: `fenceline steps [WORD]`, or {documentation('reference/steps.md')}"
@@ -114,8 +117,10 @@ def _injects(definition: Any) -> bool:
 
 def _polarity(kind: str, meaning: Meaning) -> tuple[bool, bool]:
     """Return (whether a step is negated, whether it heals or expects two owners). Opposites differ in this."""
-    negative = _NEGATIVE if kind == "then" else {"no", "never", "without"}
-    is_negated = sum(word in negative or bool(re.match("un(?!plug|it$|til$)|non", word)) for word in meaning) % 2 == 1
+    negative = _NEGATIVE if kind != "when" else {"no", "never", "without"}
+    is_negated = (
+        sum(word in negative or bool(re.match("un(?!plug|der|it$|til$)|non", word)) for word in meaning) % 2 == 1
+    )
     if kind == "then":
         return is_negated != ("two" in meaning), "two" in meaning and not is_negated
     return is_negated, not _HEALING.isdisjoint(meaning)
@@ -209,14 +214,18 @@ class StepReader:
 
     def suggestions(self, kind: str, text: str) -> list[str]:
         """Return up to three steps that are most like ``text`` and not its opposite, best first, with keywords."""
+        if kind == "given" and _DESCRIBES_CLUSTER.search(text):
+            return [_BRING_UP]
         lasting = _LASTING.fullmatch(text) if kind == "when" else None
-        ranked = sorted(self._candidates(kind, text), key=lambda candidate: -candidate[0])
+        ranked = sorted(self._candidates(kind, text), key=lambda each: (-each[0], each[1].type or "", each[2].template))
         steps: dict[Any, str] = {}
         for score, definition, form, tokens in ranked:
             if score < ranked[0][0] - _MAX_SIMILARITY_GAP:
                 break
             keyword = definition.type or kind
-            step = form.text(form.values(tokens, self._defaults(keyword)))
+            is_directed = form.meaning.count(NODE) > 1 and not {"from", "by"}.isdisjoint(form.meaning)
+            known = [token for token in tokens if not (is_directed and token.word == NODE)]  # they might be swapped
+            step = form.text(form.values(known, self._defaults(keyword)))
             if lasting and _injects(definition) and TIME not in form.meaning:
                 step += f" for {number_text(seconds_of(lasting['duration']))} seconds"
             steps.setdefault(definition.step_func, f"{keyword.capitalize()} {_in_singular(step)}")

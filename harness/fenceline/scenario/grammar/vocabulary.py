@@ -14,7 +14,7 @@ GRAMMATICAL = (
 #: Prepositions that only attach an argument. Unlike "to", "from", "by", "for" and "within", they give it no role.
 LINKING = "of on in at into"
 #: Terms that turn an assertion into its opposite.
-NEGATIVE = "no, never, nothing, without, nowhere, lose, stop, fail, down, exceed, least"
+NEGATIVE = "no, never, nothing, without, nowhere, lose, stop, fail, down, exceed, least, off, not_only, violated"
 #: Terms of the steps that end a fault.
 HEALING = "restore, heal, start, resume, power_on, back, up, out, work, allow, open, replace, clean, remove, clear"
 
@@ -135,7 +135,7 @@ IDIOMS = {
     "NODE put standby": "NODE standby, NODE go standby, NODE enter standby, NODE place standby, NODE set to standby",
     "cpu NUMBER % busy": "cpu NUMBER %, cpu busy to NUMBER %, cpu overload NUMBER %, cpu overload to NUMBER %, "
     "cpu busy with NUMBER %, cpu busy by NUMBER %, cpu overload with NUMBER %, cpu overload by NUMBER %, "
-    "cpu put busy NUMBER %, cpu run NUMBER %",
+    "cpu put busy NUMBER %, cpu run NUMBER %, under cpu busy NUMBER %",
     # processes
     "daemon kill": "daemon crash, process daemon kill, process daemon crash, daemon abrupt kill",
     "daemon hang": "process daemon hang",
@@ -179,7 +179,8 @@ IDIOMS = {
     "NAME failover to NODE": "failover to NODE, NAME takeover NODE, takeover NODE, NAME takeover by NODE, "
     "vip takeover NODE, vip takeover by NODE, NODE become the active node",
     "NAME failover within TIME": "failover within TIME",
-    "NAME run NODE": "NAME NODE, NAME active NODE, NAME up and run NODE, NAME answer from NODE, NODE is the active node",
+    "NAME run NODE": "NAME NODE, NAME active NODE, NAME up and run NODE, NAME answer from NODE, "
+    "NODE is the active node",
     "NAME stay NODE": "NAME stay run NODE",
     "NAME restart place": "NAME restart",
     "NAME answer": "NAME up, NAME back, NAME online, NAME healthy, NAME restore, NAME become answer, vip answer, "
@@ -227,11 +228,10 @@ HINTS = {
     "cpu overload": "cpu busy",
     "NODE NETWORK cut": "NODE no answer, NODE NETWORK drop, NODE NETWORK cut to, NODE NETWORK cut from",
     "NETWORK split two halves": "split, split_brain",
-    "all fault heal": "heal, restore, remove, clear, stop drop, stop late, stop busy",
+    "all fault heal": "heal, restore, remove, clear, packet lose remove, packet drop remove, stop late, stop busy",
     "iscsi target stop": "storage network cut, storage network no answer",
-    "topology NAME up and NAME answer": "topology, cluster with, node cluster, two node cluster with drbd and vip, cluster up, cluster run, NAME cluster, "
-    "NAME cluster up",
-    "cluster healthy": "all node online, two node online, cluster quorum, drbd sync, all node up, NAME answer, NAME run",
+    "cluster healthy": "all node online, two node online, cluster quorum, drbd sync, all node up, NAME answer, "
+    "NAME run",
     "NAME run NODE": "NAME run survivor, NAME run other, NODE vip, NODE active, NODE primary, NODE filesystem mount",
     "NAME failover": "NODE failover, failover from NODE, failback, fail back",
     "NAME answer": "NAME run",

@@ -1,0 +1,78 @@
+"""The steps that name no node or no time, passing and failing."""
+
+from __future__ import annotations
+
+import pytest
+
+from fenceline.core.errors import FaultError
+from fenceline.steps import everyday, preconditions
+from tests.steps.colours import A, B, green, red
+
+
+@pytest.fixture
+def held(context):
+    """What the active node holds."""
+    service = context.cluster.topology.services["web"]
+    context.cluster.holdings["rs-01"] = [f"address {service.vip.address}", f"mount {service.filesystem.mountpoint}"]
+    return context.cluster.holdings["rs-01"]
+
+
+@pytest.fixture
+def after_fault(context, reply):
+    """The active node has answered, and a When step has followed."""
+    reply("rs-01")
+    context.clock.sleep(1)
+    context.moments.mark_fault()
+    context.clock.sleep(1)
+
+
+def test_exactly_one_holder(context, held):
+    green(everyday.one_vip_owner, context)
+    green(everyday.one_mount, context)
+    context.cluster.holdings["rs-02"] = held
+    red(everyday.one_vip_owner, context, match="on rs-01 and rs-02")
+    red(everyday.one_mount, context, "web", "1")
+    held.clear()
+    red(everyday.one_vip_owner, context, match="on no node")
+    red(everyday.one_mount, context, match="on no node")
+
+
+def test_no_failover(context, after_fault, held, reply):
+    context.cluster.client.services = ("web",)
+    green(everyday.no_failover, context)
+    green(everyday.stays_on, context, "web", A)
+    red(everyday.stays_on, context, "web", B)
+    context.clock.soon(4, reply, "rs-02")
+    red(everyday.no_failover, context, "web", "5", match="failed over")
+    reply("rs-01")
+    red(everyday.no_failover, context)
+    red(everyday.stays_on, context, "web", A)
+
+
+def test_not_fenced(context, after_fault, emit):
+    emit("rs-01", "power.off", why="fence")
+    green(everyday.not_fenced, context, B)
+    red(everyday.not_fenced, context, A)
+
+
+def test_quorum_that_has_come_back_was_not_kept(context, after_fault, emit):
+    emit("rs-01", "quorum", quorate=False, members=["rs-01"])
+    green(everyday.keeps_quorum, context)
+    red(everyday.keeps_quorum, context, A)
+    emit("rs-02", "quorum", quorate=False, members=["rs-02"])
+    red(everyday.keeps_quorum, context)
+
+
+def test_health(context):
+    green(everyday.is_healthy, context)
+    preconditions.cluster_is_healthy(context)
+    context.cluster.machines["rs-02"].power_off()
+    red(everyday.is_healthy, context, match="rs-02 is off")
+    with pytest.raises(FaultError, match="rs-02 is off"):
+        preconditions.cluster_is_healthy(context)
+
+
+def test_a_service_that_is_elsewhere_fails_a_precondition(context):
+    preconditions.service_runs_on(context, "web", A)
+    with pytest.raises(FaultError, match="runs on rs-01, and not on rs-02"):
+        preconditions.service_runs_on(context, "web", B)
