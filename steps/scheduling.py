@@ -11,6 +11,7 @@ from typing import Any
 
 from fenceline.api.step_patterns import given, phrase, when
 from fenceline.scenario.context import ScenarioContext
+from fenceline.scenario.feature_checks import read_step
 from fenceline.scenario.sweep_step import arm_sweep
 
 
@@ -20,7 +21,7 @@ def step_for(context: ScenarioContext, text: str) -> Callable[[], Any]:
     Raises:
         FaultError: If no step definition matches.
     """
-    return partial(context.read_step("when", text).run, context)
+    return partial(read_step(context, "when", text).run, context)
 
 
 @given(phrase(r"(?P<delay>\d+) ms after (?P<moment>[^:]+): (?P<step_text>.+)"))

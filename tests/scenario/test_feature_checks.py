@@ -77,9 +77,9 @@ def test_an_unknown_step(check):
         Feature: F
           Scenario: S
             {UP}
-            When the power of the active node is cutt
+            When the power of the active node is cit
             Then "web" is fine
-    """) == ["4: unknown step: When the power of the active node is cutt", '5: unknown step: Then "web" is fine']
+    """) == ["4: unknown step: When the power of the active node is cit", '5: unknown step: Then "web" is fine']
 
 
 def test_without_a_similar_step_the_reference_is_named(tmp_path):

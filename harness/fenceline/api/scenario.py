@@ -23,6 +23,7 @@ from fenceline.judge.registry import INVARIANTS
 from fenceline.model.event import E, Event, Expectation, LoggedLine, events_of
 from fenceline.model.verdict import Harm
 from fenceline.scenario.context import ScenarioContext
+from fenceline.scenario.feature_checks import read_step
 from fenceline.scenario.step_requirements import argument_checker, detected_harm, required_capabilities
 from fenceline.stacks.capabilities import missing_capabilities_reason
 
@@ -181,7 +182,7 @@ class Scenario:
         try:
             if kind not in _KINDS:
                 raise FaultError(f"no step matches {text!r}: begin with Given, When or Then; see `fenceline steps`")
-            reading = context.read_step(kind, rest)
+            reading = read_step(context, kind, rest)
         except FaultError:
             with allure.step(text), context.steps.running(kind, text):  # it counts even if the test catches it
                 raise

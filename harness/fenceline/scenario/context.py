@@ -22,11 +22,8 @@ from fenceline.provision.on_demand import provisioned
 from fenceline.scenario.anchors import Anchors
 from fenceline.scenario.ending import heal_and_recover, reason_to_skip_recovery, settle, wait_while_pending
 from fenceline.scenario.faults import ScenarioFaults
-from fenceline.scenario.feature_checks import step_definitions
-from fenceline.scenario.grammar.reader import Reading, StepReader
-from fenceline.scenario.grammar.tokens import Names
 from fenceline.scenario.interim_judge import InterimJudge
-from fenceline.scenario.names import SECOND_TOPOLOGY, is_fenceline_step
+from fenceline.scenario.names import SECOND_TOPOLOGY
 from fenceline.scenario.pool import ClusterPool
 from fenceline.scenario.reference_times import ReferenceTimes
 from fenceline.scenario.roles import THE_DC, assign_roles, resolve_node
@@ -151,15 +148,6 @@ class ScenarioContext:
     def has_cluster(self) -> bool:
         """Whether a cluster was brought up."""
         return self._cluster is not None
-
-    def read_step(self, kind: str, text: str) -> Reading:
-        """Return what a step of ``kind`` (given, when or then) means on this cluster.
-
-        Raises:
-            FaultError: If it means no definition, or more than one.
-        """
-        definitions = list(filter(is_fenceline_step, step_definitions()))
-        return StepReader(definitions, lambda: Names.of(self.cluster.topology)).read(kind, text)
 
     def progress(self, line: str) -> None:
         """Show a line of progress."""

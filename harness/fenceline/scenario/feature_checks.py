@@ -17,7 +17,8 @@ from pytest_bdd.steps import step_function_context_registry
 from fenceline.core.registry import modules
 from fenceline.model.load import TopologyError
 from fenceline.scenario.gates import Gate
-from fenceline.scenario.grammar.reader import UnreadableStep
+from fenceline.scenario.grammar.reader import Reading, StepReader, UnreadableStep
+from fenceline.scenario.grammar.tokens import Names
 from fenceline.scenario.names import REPEAT, REPEAT_TAG, is_fenceline_step, slug
 from fenceline.scenario.step_requirements import capability_problems, reader_for, readings_of
 
@@ -26,6 +27,16 @@ def step_definitions() -> list:
     """Return all step definitions that pytest-bdd knows."""
     modules("step")
     return list({id(definition): definition for definition in step_function_context_registry.values()}.values())
+
+
+def read_step(context: Any, kind: str, text: str) -> Reading:
+    """Return what a step of ``kind`` (given, when or then) means in a running scenario's ``context``.
+
+    Raises:
+        FaultError: If it means no definition, or more than one.
+    """
+    definitions = list(filter(is_fenceline_step, step_definitions()))
+    return StepReader(definitions, lambda: Names.of(context.cluster.topology)).read(kind, text)
 
 
 def has_fenceline_step(path: Path) -> bool:

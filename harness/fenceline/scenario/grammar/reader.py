@@ -116,14 +116,12 @@ def _injects(definition: Any) -> bool:
 
 
 def _polarity(kind: str, meaning: Meaning) -> tuple[bool, bool]:
-    """Return (whether a step is negated, whether it heals or expects two owners). Opposites differ in this."""
+    """Return (whether a step is negated, whether it heals or is about two owners). Opposites differ in this."""
     negative = _NEGATIVE if kind != "when" else {"no", "never", "without"}
     is_negated = (
         sum(word in negative or bool(re.match("un(?!plug|der|it$|til$)|non", word)) for word in meaning) % 2 == 1
     )
-    if kind == "then":
-        return is_negated != ("two" in meaning), "two" in meaning and not is_negated
-    return is_negated, not _HEALING.isdisjoint(meaning)
+    return is_negated, "two" in meaning if kind == "then" else not _HEALING.isdisjoint(meaning)
 
 
 def _similarity(one: Meaning, other: Meaning) -> float:
