@@ -46,8 +46,9 @@ def all_packets_late(context: ScenarioContext, network: str, delay: str) -> None
 def split_at_random(context: ScenarioContext, network: str, seed: str, seconds: str) -> None:
     topology = context.cluster.topology
     groups = shapes.random_groups(topology.cluster_nodes, int(seed))
-    with context.faults.lasting(float(seconds)):
-        context.faults.inject("partition", groups=groups, networks=networks(topology, network))
+    active = context.faults.inject("partition", groups=groups, networks=networks(topology, network))
+    context.clock.sleep(float(seconds))
+    context.faults.end_timed([active])
 
 
 @when("the cluster software is stopped on one node after the other")

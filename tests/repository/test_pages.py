@@ -39,7 +39,8 @@ EXPECTED_OUTPUT = [
     ("fenceline topology check shop", "services.web.group.1.address: 192.168.98.244 is not in the service network"),
     (
         "pytest --collect-only -q features/shop.feature",
-        'unknown step: Then "web" relocates to the standby within 30 secs\n    misspelt: "secs" should be "seconds"',
+        'unknown step: Then "web" relocates to the standby within 30 secnds\n'
+        '    misspelt: "secnds" should be "seconds"',
     ),
     ("pytest features/shop.feature -k power", "1 test collected"),
     ("pytest features/shop.feature --fenceline-repeat 5", "5 tests collected"),

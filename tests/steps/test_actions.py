@@ -5,7 +5,8 @@ import contextlib
 import pytest
 
 from fenceline.api.scenario import Scenario
-from fenceline.core.errors import FaultError
+from fenceline.core.errors import ClusterError, FaultError
+from fenceline.faults import FAULTS
 from fenceline.model.load import load_topology
 from tests.fakes import make_cluster, make_context
 
@@ -38,9 +39,16 @@ def test_a_timed_fault_heals_no_other_and_is_then_over(context):
     assert context.clock.now() == pytest.approx(before_s, abs=0.01)
 
 
+def test_a_fault_that_outlasts_its_duration_is_invalid(context, monkeypatch):
+    monkeypatch.setattr(FAULTS["standby"], "confirm", lambda *_: context.clock.sleep(3) or {})
+    with pytest.raises(FaultError, match="cannot last only 0.3 s"):
+        Scenario(context).step("When I put rs-02 into standby for 300ms")
+    assert not context.cluster.faults.active
+
+
 def test_a_fault_without_a_duration_is_never_over(context):
     Scenario(context).step("When I cut the storage network of rs-01")
-    with pytest.raises(FaultError, match="no fault so far has a duration"):
+    with pytest.raises(ClusterError, match="no active fault ends by itself"):
         Scenario(context).step("When the fault is over")
 
 

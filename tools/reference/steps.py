@@ -59,6 +59,9 @@ prints `read as:` under each step that used one.
 | A `Then` step that needs a deadline and has none gets the failover budget | `node1 rejoins the cluster` |
 | A `Then` step may count from an earlier step, named by a part of its text | `nobody is fenced, counted from "hangs"` |
 
+A duration counts from the injection. A fault is healed only after it is confirmed, which takes some seconds for a
+partition, and for packet faults on each network. If that outlasts the duration by over a second, the run is INVALID.
+
 `within 20 seconds after "power off"` is the same as `within 20 seconds, counted from "power off"`.
 
 The grammar does not guess. A step is accepted only if each of its words, negations and numbers is accounted for by

@@ -16,6 +16,8 @@ from fenceline.judge.timeline.intervals import FOREVER, to_ns
 #: Nanoseconds for which the set of lost nodes is cached.
 _LOST_CACHE_NS = 300_000_000
 _NEXT_RECORD_S = 1.0
+#: Seconds by which the confirmation of a fault may outlast its duration.
+_MAX_OVERRUN_S = 1.0
 #: (seconds, the faults injected so far) of the enclosing ``lasting``. A scheduled step may inject others meanwhile.
 _LASTING: ContextVar[tuple[float, list[ActiveFault]] | None] = ContextVar("lasting", default=None)
 
@@ -49,14 +51,23 @@ class ScenarioFaults:
 
     @contextmanager
     def lasting(self, seconds: float) -> Iterator[None]:
-        """Heal each fault that the block injects ``seconds`` after its injection, and wait for that."""
+        """Heal each fault that the block injects ``seconds`` after its injection, and wait for that.
+
+        Raises:
+            FaultError: If the faults took longer than that to confirm. The verdict is then INVALID.
+        """
         injected: list[ActiveFault] = []
         token = _LASTING.set((seconds, injected))
         try:
             yield
         finally:
             _LASTING.reset(token)
+        now_ns = self._context.clock.now_ns()
+        elapsed_s = max(((now_ns - active.begun_ns) / 1e9 for active in injected), default=0.0)
         self.end_timed(injected)
+        if elapsed_s > seconds + _MAX_OVERRUN_S:
+            reason = f"the fault took {elapsed_s:.1f} s to confirm, so it cannot last only {seconds:g} s"
+            raise self._context.precondition_error(f"a fault of {seconds:g} s", reason)
 
     def heal(self, name: str, **parameters: Any) -> None:
         """Heal the active faults that are called ``name`` and have these ``parameters``.
@@ -108,21 +119,21 @@ class ScenarioFaults:
         """Wait until the faults that have a duration have ended, if they have not yet.
 
         Raises:
-            FaultError: If no fault so far had a duration.
+            ClusterError: If no fault so far had a duration.
             FencelineError: If a fault could not be healed.
         """
         if not self._durations_s:
-            raise FaultError("no fault so far has a duration, so none is over by itself")
+            raise ClusterError("no active fault ends by itself")
         self.end_timed([active for active in self._context.cluster.faults.active if active.id in self._durations_s])
 
     def end_timed(self, timed: Sequence[ActiveFault]) -> None:
-        """Heal each of the ``timed`` faults when its duration, counted from its injection, is over.
+        """Heal each of the ``timed`` faults when its duration, counted from its injection, is over, or now if it has none.
 
         Raises:
             FencelineError: If a fault could not be healed.
         """
         cluster, start_ns = self._context.cluster, self._context.clock.now_ns()
-        ends_ns = {active.id: active.begun_ns + to_ns(self._durations_s[active.id]) for active in timed}
+        ends_ns = {active.id: active.begun_ns + to_ns(self._durations_s.setdefault(active.id, 0)) for active in timed}
         for active in sorted(timed, key=lambda active: ends_ns[active.id]):
             cluster.clock.sleep(max(0, ends_ns[active.id] - cluster.clock.now_ns()) / 1e9)
             cluster.faults.heal(active)
