@@ -127,7 +127,7 @@ class ScenarioFaults:
         self.end_timed([active for active in self._context.cluster.faults.active if active.id in self._durations_s])
 
     def end_timed(self, timed: Sequence[ActiveFault]) -> None:
-        """Heal each of the ``timed`` faults when its duration, counted from its injection, is over, or now if it has none.
+        """Heal each ``timed`` fault when its duration, counted from its injection, is over, or now if it has none.
 
         Raises:
             FencelineError: If a fault could not be healed.

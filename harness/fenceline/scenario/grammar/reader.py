@@ -25,6 +25,7 @@ from fenceline.scenario.grammar.tokens import (
     DURATION,
     KNOWN_TERMS,
     NODE,
+    NUMBER,
     TIME,
     Names,
     analyses,
@@ -223,7 +224,8 @@ class StepReader:
             keyword = definition.type or kind
             is_directed = form.meaning.count(NODE) > 1 and not {"from", "by"}.isdisjoint(form.meaning)
             known = [token for token in tokens if not (is_directed and token.word == NODE)]  # they might be swapped
-            step = form.text(form.values(known, self._defaults(keyword)))
+            has_stray_number = NUMBER in meaning_of(tokens) and NUMBER not in form.meaning  # it may be the deadline
+            step = form.text(form.values(known, self._defaults("" if has_stray_number else keyword)))
             if lasting and _injects(definition) and TIME not in form.meaning:
                 step += f" for {number_text(seconds_of(lasting['duration']))} seconds"
             steps.setdefault(definition.step_func, f"{keyword.capitalize()} {_in_singular(step)}")
@@ -257,7 +259,11 @@ class StepReader:
     def _misspellings(self, kind: str, text: str) -> list[str]:
         """Return a hint that names the misspelt words of ``text``, if correcting them makes it a step."""
         texts = [form.template for _, form in self._forms]
-        texts += [*itertools.chain(*vocabulary.SYNONYMS.items()), vocabulary.GRAMMATICAL, "active standby crashes"]
+        texts += [
+            *itertools.chain(*vocabulary.SYNONYMS.items()),
+            vocabulary.GRAMMATICAL,
+            "active standby crashes seconds",
+        ]
         words = sorted(set(re.findall(r"[A-Za-z]{2,}", " ".join([*texts, *self._names.nodes, *self._names.others]))))
         pieces = re.split(r'("[^"]*"|[\w-]+)', text)
         options = [

@@ -119,11 +119,11 @@ def stem(word: str) -> str:
 
 def seconds_of(duration: str) -> Decimal:
     """Return the seconds of a text that matches ``DURATION``."""
-    return sum(
-        Decimal(_NUMERALS.get(count.strip(" -"), count.strip(" -")))
-        * next(Decimal(factor) for units, factor in _UNIT_S.items() if re.fullmatch(units, unit))
-        for count, unit in re.findall(_SPAN, duration.lower())
-    ) or Decimal(0)
+    seconds = Decimal(0)
+    for count, unit in re.findall(_SPAN, duration.lower()):
+        factor = next(factor for units, factor in _UNIT_S.items() if re.fullmatch(units, unit))
+        seconds += Decimal(str(_NUMERALS.get(count.strip(" -"), count.strip(" -")))) * Decimal(factor)
+    return seconds
 
 
 def number_text(number: Decimal) -> str:
