@@ -28,6 +28,7 @@ from fenceline.machines.protocol import Power
 from fenceline.model.event import Declaration, E, Event, LoggedLine, events_of
 from fenceline.scenario.context import ScenarioContext
 from fenceline.scenario.expecting import Sampler, Watcher, wait_for_requests
+from fenceline.scenario.feature_checks import read_step
 from fenceline.scenario.step_requirements import argument_checker, detected_harm, required_capabilities
 from fenceline.stacks.capabilities import missing_capabilities_reason
 
@@ -188,7 +189,7 @@ class Scenario:
         try:
             if kind not in _KINDS:
                 raise FaultError(f"no step matches {text!r}: begin with Given, When or Then; see `fenceline steps`")
-            reading = context.read_step(kind, rest)
+            reading = read_step(context, kind, rest)
         except FaultError:
             with allure.step(text), context.steps.running(kind, text):  # it counts even if the test catches it
                 raise
