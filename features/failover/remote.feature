@@ -7,7 +7,7 @@ Feature: Remote nodes
     Then "web" relocates to the standby within 30 seconds
     When all faults are healed
     And "web" is moved to the active node
-    Then "web" relocates to the active node within 30 seconds, counted from "is moved"
+    Then "web" relocates to the active node within 30 seconds, counted from "is moved to the active node"
     And nobody is fenced
     And the VIP never had two owners
 

@@ -162,7 +162,7 @@ def test_an_incomplete_run_is_no_improvement(last, tmp_path):
 def test_a_lower_bound_is_shown_as_one():
     table = overview([*nightly(USUAL), figures(6, 60.0, "FAIL", is_over=False, versions={"sbd": 1})])
     assert all(table.rows[0].cells[name].startswith("≥") for name in ("Downtime", "Used", "Change", "p95"))
-    assert "did not return" in table.sentence and "-> ≥ 60.00 s (≥ +308 %)" in table.text()
+    assert "still down" in table.sentence and "-> ≥ 60.00 s (≥ +308 %)" in table.text()
 
 
 def test_each_service_has_its_own_budget_and_regression():
@@ -256,7 +256,7 @@ def edit(path, **values):
     path.write_text(json.dumps(json.loads(path.read_text()) | values))
 
 
-@pytest.mark.parametrize(("is_over", "text"), [(True, "is 103 % (31.00 s of 30 s)"), (False, "did not return")])
+@pytest.mark.parametrize(("is_over", "text"), [(True, "is 103 % (31.00 s of 30 s)"), (False, "still down")])
 def test_a_regression_does_not_hide_a_service_that_is_worse_off(is_over, text):
     runs = nightly([31] * 4, [4], settings={"services.mail.failover_budget": "10s"})
     web = IncidentFigures("web", Duration(31, is_over), 0.02, ())

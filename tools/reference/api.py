@@ -10,6 +10,7 @@ from typing import Any
 
 import fenceline
 from fenceline import extend
+from fenceline.judge.expectations.predicates import PREDICATES
 from fenceline.model import event
 
 _INTRODUCTION = """\
@@ -51,12 +52,21 @@ def _entry(name: str, value: Any) -> str:
     return f"`{name}{signature}`\n\n{text}\n"
 
 
+def _predicate_rows() -> Iterator[str]:
+    for name, predicate in sorted(PREDICATES.items()):
+        arguments = list(inspect.signature(predicate.observe).parameters)[2:]
+        if "what" not in arguments:  # those are for ``expect_state`` and ``expect_condition``
+            yield f"| `{name}` | {predicate.mode} | {', '.join(arguments)} | {_summary(predicate.observe)} |\n"
+
+
 def _sections() -> Iterator[str]:
     yield _INTRODUCTION
     yield f"## fenceline.Scenario\n\n{_text(fenceline.Scenario)}\n"
     for name, member in vars(fenceline.Scenario).items():
         if not name.startswith("_"):
             yield f"### {name}\n\n{_entry(name, member)}"
+    yield "## Predicates\n\n`Scenario.expect` takes these, and each `Then` step is made of them.\n"
+    yield "| Predicate | Mode | Arguments | Meaning |\n|---|---|---|---|\n" + "".join(_predicate_rows())
     for name in vars(fenceline)["__all__"]:
         if name not in ("Scenario", "events"):
             yield f"## fenceline.{name}\n\n{_entry(name, getattr(fenceline, name))}"

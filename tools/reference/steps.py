@@ -24,18 +24,12 @@ _INTRODUCTION = """\
 This page lists every step that a scenario can use, by topic. Words in capitals are [placeholders](#placeholders).
 [Faults](faults.md) describes what each fault does, and [Extend Fenceline](../how-to/extend.md) shows how to add a step.
 
-- **Deadlines** ("within N seconds") count from the start of the last fault or heal before the step, so after
-  `is switched on` they include the boot. A scheduled step that runs meanwhile moves no deadline. A fencing or a
-  failover that came before the last fault or heal is timed from the one before it.
-  A step that waits prints how long it took. A `When` step that describes a state, such as
-  `the replica is 10 blocks behind within 30 seconds`, does not cause that state. It only waits for it.
-- **Without a deadline**, a `Then` step about the nodes first waits until timed faults are over and the cluster has
-  reacted. That can take a monitor interval, so put steps with a short deadline first. A resource's stop is waited
-  for, up to five minutes. After a heal, a reboot, a command, a cleanup or a
-  timed fault, the reaction includes the node's return and the time in which a service could move back, such as
-  `preempt_delay`. It does not include a `failure-timeout`, or a fenced node's return before its fault is healed.
-- **Negative assertions**, such as `nobody is fenced` and `was not interrupted`, cover the time since the start of the
-  preceding group of `When` steps, even if faults were healed meanwhile.
+- **A window** starts at the first action since the previous `Then` step; waits, commands alone, scheduled steps and
+  the end of a timed fault start no new one. To start at another step, name it: `, counted from "is switched on"`.
+  "Within N seconds" counts from there, and so do `nobody is fenced` and `was not interrupted`.
+  [How a run is judged](../explanation/judging.md#expectations) has the details.
+- **A `When` step that describes a state**, such as `the replica is 10 blocks behind within 30 seconds`, does not cause
+  that state. It only waits for it.
 - **[Verdicts](../explanation/judging.md):** a `Then` step that does not hold gives FAIL. A fault without effect gives
   INVALID. A failure of the harness or its host gives BROKEN.
 - **Other wordings** are understood by [a grammar](#grammar) that all steps share.

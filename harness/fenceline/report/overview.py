@@ -179,7 +179,7 @@ class Overview:
             if bad := sum(row.verdict is not Verdict.PASS or row.regression is not None for row in outdated):
                 parts[-1] += f", of which {bad} had not passed or had become slower"
         if down := sum(not row.downtime.is_over for row in current if row.downtime):
-            parts.append(f"in {down} the service did not return")
+            parts.append(f"in {down} the service was still down when the run ended")
         elif measured := [row for row in current if row.share and row.kind is RunKind.SCENARIO]:
             highest = max(measured, key=lambda row: row.share or 0.0)
             cells = highest.cells

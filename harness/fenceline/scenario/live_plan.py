@@ -30,7 +30,7 @@ SKIPPED_FILE = "skipped.json"
 _BUILT_IN = "fenceline.steps."
 #: The other built-in steps need clients that write, a view of the network, or virtual time; or they destroy data.
 _LIVE_STEP_MODULES = (
-    *("actions", "assertions", "commands", "failover", "faults"),
+    *("actions", "assertions", "commands", "everyday", "failover", "faults"),
     *("interruptions", "invariants", "preconditions", "waiting"),
 )
 

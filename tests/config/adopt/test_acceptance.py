@@ -113,7 +113,7 @@ def adoption(errors=0, **changes):
             adoption(1),
             'It failed 1 of 2 scenarios, first "The node hangs". Its configuration has 1 error.',
         ),
-        ([row(Verdict.PASS, 50), replace(row(Verdict.FAIL, 9), is_over=False)], 2, adoption(), "pair stayed down."),
+        ([row(Verdict.PASS, 50), replace(row(Verdict.FAIL, 9), is_over=False)], 2, adoption(), "at least 9.0 s"),
         ([row(Verdict.PASS), row(Verdict.INVALID)], 2, adoption(), "1 of 2 scenarios passed, and 1 were not decided"),
         ([row(Verdict.PASS)], 3, adoption(), "not accepted yet: 1 of 3 scenarios passed, and 2 were not run"),
         ([row(Verdict.PASS)], 1, adoption(not_tested=["a", "b"]), "Not tested: a; b."),

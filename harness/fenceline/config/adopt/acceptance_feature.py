@@ -202,10 +202,16 @@ def _rejoin_scenario(topology: Topology, budget: float) -> Scenario:
             "When the power of the second node is cut",
             f"When {math.ceil(budget)} seconds pass",
             "When the second node is switched on",
-            f"Then the cluster has recovered within {_recovery_deadline_s(topology, budget)} seconds",
+            f"Then the cluster has recovered within {_recovery_deadline_s(topology, budget)} seconds"
+            + _since("is switched on"),
             "When 5 seconds pass",
         ),
     )
+
+
+def _since(words: str) -> str:
+    """Return the clause that starts a step's window at the earlier step with these ``words``."""
+    return f', counted from "{words}"'
 
 
 def _recovery_deadline_s(topology: Topology, budget: float) -> int:
@@ -316,7 +322,7 @@ def _active_passive_scenarios(
                 "When the power of the active node is cut",
                 relocates,
                 "When the active node is switched on",
-                f"Then the cluster has recovered within {recovery_s} seconds",
+                f"Then the cluster has recovered within {recovery_s} seconds" + _since("is switched on"),
                 after_rejoin,
                 *owner_check,
             ),
@@ -330,7 +336,7 @@ def _active_passive_scenarios(
                 "When the active node is switched on",
                 f"When the cluster has recovered within {recovery_s} seconds",
                 "When the power of the node that serves now is cut",
-                f'Then "{name}" answers {within}',
+                f'Then "{name}" answers {within}' + _since("the node that serves now"),
                 *owner_check,
             ),
         )
@@ -406,7 +412,7 @@ def _service_faults(
             (
                 f'When the start of "{name}" begins to fail on the active node',
                 f'When the process of "{name}" is killed',
-                f'Then "{name}" fails over {twice}',
+                f'Then "{name}" fails over {twice}' + _since("is killed"),
             ),
         )
     if "standby" in capabilities and f"process {name}" in capabilities:
@@ -416,7 +422,7 @@ def _service_faults(
             (
                 "When the standby is put into standby",
                 f'When the process of "{name}" is killed',
-                f'Then "{name}" answers {within}',
+                f'Then "{name}" answers {within}' + _since("is killed"),
             ),
         )
     if "maintenance" in capabilities:
@@ -489,7 +495,7 @@ def _cluster_wide_faults(
         (
             "When the power of all cluster nodes is cut at once",
             "When the cluster nodes are switched on",
-            f"Then the cluster has recovered within {recovery_s} seconds",
+            f"Then the cluster has recovered within {recovery_s} seconds" + _since("are switched on"),
         ),
         expected_outage,
     )
@@ -498,7 +504,8 @@ def _cluster_wide_faults(
     if len(members) > 1:
         alone, *others = members
         # If the stack uses quorum, that decides whether the lone node may serve. In any other stack it must serve.
-        then: tuple[str, ...] = (f'Then "{name}" answers within {recovery_s} seconds',)
+        answers = f'Then "{name}" answers within {recovery_s} seconds' + _since(f"node {alone} is switched on")
+        then: tuple[str, ...] = (answers,)
         if "quorum" in capabilities:
             then = (f"When {_ALONE_S} seconds pass", *quorum_check)
         elif not serves_clients(topology.services[name]):
@@ -512,7 +519,8 @@ def _cluster_wide_faults(
                 f"When node {alone} is switched on",
                 *then,
                 *(f"When node {node} is switched on" for node in others),
-                f"Then the cluster has recovered within {recovery_s} seconds",
+                f"Then the cluster has recovered within {recovery_s} seconds"
+                + _since(f"node {others[-1]} is switched on"),
             ),
             expected_outage,
         )

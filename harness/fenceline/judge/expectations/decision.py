@@ -36,7 +36,7 @@ def decide(history: History, expectation: Expectation) -> Outcome:
     taken = Span(expectation.since_ns, expectation.t_ns if seen.at_ns is None else seen.at_ns)
     if predicate.mode is not Mode.EVENTUALLY:
         if seen.at_ns is None:
-            return Outcome(Verdict.PASS, f"{seen.what}, for {taken.seconds:.1f} s from {origin}", seen)
+            return Outcome(Verdict.PASS, f"{seen.what} (watched for {taken.seconds:.1f} s from {origin})", seen)
         is_dated = expectation.since_ns <= seen.at_ns < expectation.t_ns
         when = f"{taken.seconds:.1f} s after" if is_dated else "counted from"
         return Outcome(Verdict.FAIL, f"{seen.detail} ({when} {origin})", seen)
