@@ -3,6 +3,7 @@
 - Reference: no failover time is below that of an independent calculation, and no PASS exceeds its budget unexempted.
 - Each exemption is needed: without it, some log gets a violation.
 - Mutation: harm that is planted in a passing log must give FAIL, unless a named exemption covers it.
+- Expectations: a shorter deadline, an earlier action or a planted fencing fails one that was met.
 - Metamorphic: a change that alters nothing of importance must not change the verdict. Worse timeouts, and brief
   or unrelated faults, must not excuse more downtime than they can have cost.
 """
@@ -26,11 +27,12 @@ from fenceline.faults import make_fault
 from fenceline.judge import INVARIANTS, History, check, judge
 from fenceline.judge.exemptions.downtime import counted_downtime
 from fenceline.judge.exemptions.registry import EXEMPTIONS
+from fenceline.judge.expectations.decision import decide, outcomes
 from fenceline.judge.timeline.incidents import incidents
 from fenceline.judge.timeline.intervals import FOREVER, Span, to_ns
 from fenceline.judge.timeline.resources import all_resource_keys
 from fenceline.model.common_impacts import services_slowed
-from fenceline.model.event import Event, View
+from fenceline.model.event import Event, PoweredOff, View
 from fenceline.model.impact import Impact
 from fenceline.model.topology import Topology
 from fenceline.model.verdict import Judgement, Verdict
@@ -98,6 +100,10 @@ def attack(archive: Path) -> Results:
     results, judgement = Results(), judge(events, topology)
     results.defects += (f"{archive.name}: {text}" for text in flattering_figures(events, topology, judgement))
     results.needed.update(set(_needed_exemptions(events, topology, judgement)))
+    for harm, verdict in _unmet_expectations(History(events, topology)):
+        results.mutations[harm, verdict] += 1
+        if verdict is Verdict.PASS:
+            results.defects.append(f"{archive.name}: an expectation is met in spite of the planted harm {harm!r}")
     log = _with_room(events, topology), topology
     judgement = judge(*log)
     for relation in _RELATIONS:
@@ -179,6 +185,30 @@ def _mutations(span: LogSpan, judgement: Judgement, random: Random) -> Iterator[
         uses = (use for use in result.exemptions if use.service == outage.service and use.end_ns in Span(down.start_ns))
         exemption = max(uses, key=lambda use: use.seconds, default=None)
         yield _STRETCHED, f"exempt ({exemption.name})" if exemption and result.found_nothing else result.verdict
+
+
+def _unmet_expectations(history: History) -> Iterator[tuple[str, Verdict]]:
+    """Yield (harm, verdict) for each change that must keep an expectation from being met."""
+    for expectation, outcome in outcomes(history):
+        data, at_ns = expectation.data, outcome.observation.at_ns
+        if expectation.seconds is not None and expectation.mode == "eventually":
+            taken_s = expectation.seconds if at_ns is None else Span(expectation.since_ns, at_ns).seconds
+            # The cluster's reaction comes later by as much as the action comes earlier.
+            earlier = {"since_ns": expectation.since_ns - to_ns(expectation.seconds + 1)}
+            if taken_s > 0:
+                yield (
+                    "shorter deadline",
+                    decide(history, replace(expectation, data=data | {"seconds": taken_s / 2})).verdict,
+                )
+            if at_ns is None or at_ns > expectation.earliest_ns + SECOND:
+                yield "earlier action", decide(history, replace(expectation, data=data | earlier)).verdict
+        if expectation.predicate == "not fenced":
+            node = expectation.arguments.get("node") or history.topology.cluster_nodes[0]
+            fencing = PoweredOff(t_ns=expectation.t_ns, node=node, why="fence")
+            yield (
+                "fencing in the window",
+                decide(History([*history.events, fencing], history.topology), expectation).verdict,
+            )
 
 
 def _unanswered(events: Iterable[Event], service: str, span: Span) -> Iterator[Event]:

@@ -214,13 +214,18 @@ class Scenario:
         closes its window that long from now, so that something else may be expected next.
         """
         context, definition = self._context, PREDICATES.get(predicate)
-        if definition is None or "what" in (parameters := inspect.signature(definition.observe).parameters):
+        if definition is None:
             raise FaultError(f"there is no predicate {predicate!r}; see the reference of the Python API")
         seconds, misplaced = (within_s, for_s) if definition.mode is Mode.EVENTUALLY else (for_s, within_s)
         if misplaced is not None:
             raise FaultError(f"{predicate!r} takes {'within_s' if for_s is not None else 'for_s'}")
-        if "service" in parameters:
+        signature = inspect.signature(definition.observe)
+        if "service" in signature.parameters:
             arguments["service"] = self._service(arguments.get("service"))
+        try:
+            signature.bind("the history", "the window", **arguments)
+        except TypeError as error:
+            raise FaultError(f"the predicate {predicate!r}: {error}") from None
         if arguments.get("node"):
             arguments["node"] = self.node(arguments["node"])
         invariant = arguments.get("invariant")

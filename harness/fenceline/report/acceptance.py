@@ -209,7 +209,7 @@ def _downtime_sentence(cluster: str, rows: Sequence[Row]) -> str:
         return f"No client of {cluster} saw an outage."
     worst = max(outages, key=lambda row: (not row.is_over, row.downtime_s))
     if not worst.is_over:
-        return f"The longest downtime of {cluster} was at least {worst.downtime_s:.1f} s: it was still down when the run ended."
+        return f"The longest downtime of {cluster} was at least {worst.downtime_s:.1f} s, and outlasted the run."
     return f"The longest downtime of {cluster} was {worst.downtime_s:.1f} s."
 
 

@@ -135,15 +135,16 @@ def _quick_reboot_hint(history: History, window: Expectation, service: str) -> s
     return ""
 
 
-def _owner_before(history: History, window: Expectation, service: str) -> str | None:
-    reply = _last_reply(history, service, window.earliest_ns)
-    return reply and responder(history, reply)
+def _owner_at(history: History, service: str, ns: int) -> str | None:
+    """Return the node that gave the last good reply until ``ns``."""
+    reply = _last_reply(history, service, ns)
+    return responder(history, reply) if reply else None
 
 
 @predicate("fails over", Mode.EVENTUALLY, harm=Harm.DOWNTIME)
 def fails_over(history: History, window: Expectation, service: str, node: str | None = None) -> Observation:
     """Another node than before the actions, `node` if given, serves steadily."""
-    old = _owner_before(history, window, service)
+    old = _owner_at(history, service, window.earliest_ns)
     what = f"{service} answered by {node or f'another node than {old}'}"
     if history.topology.services[service].active == "all":
         return Observation(what, doubt=f'it runs on all nodes, so it does not fail over; write: "{service}" answers')
@@ -160,7 +161,7 @@ def fails_over(history: History, window: Expectation, service: str, node: str | 
 def relocates(history: History, window: Expectation, service: str, node: str) -> Observation:
     """`node` takes the service over. If it was serving, the service must leave it and come back."""
     what = f"{service} answered {'by way of' if history.topology.services[service].real_servers else 'by'} {node}"
-    old = _owner_before(history, window, service)
+    old = _owner_at(history, service, window.earliest_ns)
     since_ns = window.earliest_ns if old else injected_ns(history, window)
     if old == node:
         replies = good_replies(history, service, since_ns)
@@ -216,7 +217,7 @@ def answers(history: History, window: Expectation, service: str, node: str | Non
     replies = [reply for reply in good_replies(history, service, window.since_ns) if reply.t_ns >= since_ns]
     if not any(reply.sent_ns > acted_ns and is_wanted(reply) for reply in replies):
         return Observation(what)
-    return returned(what, first_ns(filter(is_wanted, replies)))
+    return returned(what, first_ns(reply for reply in replies if is_wanted(reply)))
 
 
 @predicate("answers behind a router", Mode.EVENTUALLY, Watch.EFFECTS, Harm.UNANNOUNCED)
@@ -300,8 +301,7 @@ def _takeovers(history: History, service: str, node: str, span: Span) -> Iterato
 @predicate("does not fail over", Mode.NEVER, Watch.REST, Harm.INTERRUPTION)
 def does_not_fail_over(history: History, window: Expectation, service: str) -> Observation:
     """No other node than before the actions answers for the service or takes its VIP. The service may be down."""
-    what, before = f"no failover of {service}", _last_reply(history, service, window.since_ns)
-    owner = before and responder(history, before)
+    what, owner = f"no failover of {service}", _owner_at(history, service, window.since_ns)
     if owner is None or history.topology.services[service].active == "all":
         return Observation(what, doubt="no single node had answered for it before the fault")
     signs = list(_takeovers(history, service, owner, Span(window.since_ns, window.t_ns)))
@@ -384,8 +384,9 @@ def downtime_at_most(history: History, window: Expectation, service: str, limit_
     if not serves_clients(history.topology.services[service]):
         return replace(seen, doubt="no client can probe it, so its downtime is unknown: give it a port or a probe")
     later = Span(window.t_ns + 1, first_ns(history.of(Healing)) - 1)
-    actions = (*history.of(FaultBegin, during=later), *history.of(FaultHealed, during=later))
-    end_ns = window.t_ns if any(not action.id.startswith(COMMAND) for action in actions) else FOREVER
+    actions = [fault.id for fault in history.of(FaultBegin, during=later)]
+    actions += [healing.id for healing in history.of(FaultHealed, during=later)]
+    end_ns = FOREVER if all(action.startswith(COMMAND) for action in actions) else window.t_ns
     for incident in incidents(history, service):
         outages = [outage for outage in incident.outages if outage.start_ns < end_ns and not outage.healing]
         if (seconds := sum(outage.seconds for outage in outages)) > limit_s:

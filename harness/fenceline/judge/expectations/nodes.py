@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Sequence
+from typing import Any
 
 from fenceline.judge.expectations.predicates import Mode, Observation, Watch, predicate
 from fenceline.judge.timeline.history import History, first
@@ -40,7 +41,7 @@ _CHANGES = (
 )
 
 
-def events_since(history: History, window: Expectation, cls: type[E], node: str | None, **values: object) -> list[E]:
+def events_since(history: History, window: Expectation, cls: type[E], node: str | None, **values: Any) -> list[E]:
     """Return the events with these field ``values`` that can be a reaction to the actions before ``window``."""
     return list(filter(is_event(cls, **values), history.of(cls, node, Span(window.earliest_ns))))
 

@@ -50,8 +50,7 @@ class Observation:
     @staticmethod
     def of_first(what: str, events: Iterable[Event]) -> Observation:
         """Return the observation that the first of ``events``, if there is one, makes the predicate true."""
-        event = next(iter(events), None)
-        return Observation(what, event and event.t_ns)
+        return Observation(what, next((event.t_ns for event in events), None))
 
 
 @dataclass(frozen=True)

@@ -93,6 +93,7 @@ def step_bars(run: RunRecord) -> list[Bar]:
     """Return a bar for each step, with a ``detail`` unless it passed. The log is opened during the first step."""
     bars: list[Bar] = []
     start_ns = run.history.start_ns
+    problems = [problem for result in run.judgement.results if result.check == "steps" for problem in result.problems]
     for event in run.history.of(Step):
         status, error = event.status, event.error
         if status == "begin":
@@ -100,7 +101,9 @@ def step_bars(run: RunRecord) -> list[Bar]:
         else:
             number = str(len(bars) + 1)
             label = f"{number}. {filled('{text}', event)}"
-            detail = "" if status == "passed" else f"{status}: {error}" if error else str(status)
+            # The closed log may fail a step that had seen nothing wrong.
+            late = (problem.message for problem in problems if start_ns < problem.start_ns <= event.t_ns)
+            detail = next(late, "") if status == "passed" else f"{status}: {error}" if error else str(status)
             bars.append(Bar(start_ns, event.t_ns, label, _BAD if detail else _PLAIN, detail, number))
     return bars
 

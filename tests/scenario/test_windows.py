@@ -1,0 +1,132 @@
+"""Where the window of an expectation starts, and that the closed log decides it."""
+
+from __future__ import annotations
+
+import contextlib
+
+import pytest
+
+from fenceline import Scenario, events
+from fenceline.core.errors import CheckFailed, FaultError
+from fenceline.judge import History
+from fenceline.judge.expectations.decision import check_steps
+from fenceline.model.verdict import Verdict
+from fenceline.scenario.windows import Change
+
+_CHANGES = {"fault": Change.FAULT, "heal": Change.HEAL, "command": Change.COMMAND}
+
+
+def run(context, steps: str) -> None:
+    """Run steps such as "given:fault 1, heal 2, wait 3, then", each of which takes a second."""
+    for step in steps.split(", "):
+        kind, _, text = step.rpartition(":")
+        change = _CHANGES.get(text.split()[0])
+        with context.steps.running(kind or ("then" if text == "then" else "when"), text):
+            with context.windows.acting(change) if change else contextlib.nullcontext():
+                context.clock.sleep(1)
+            if text == "then":
+                context.windows.close_group()
+
+
+@pytest.mark.parametrize(
+    ("steps", "since"),
+    [
+        ("wait", "the start of the scenario"),
+        ("fault 1, wait, command", "fault 1"),
+        ("fault 1, wait, fault 2", "fault 1"),
+        ("fault 1, wait, heal 1", "fault 1"),
+        ("command, wait, fault 1", "command"),
+        ("fault 1, then, fault 2", "fault 2"),
+        ("fault 1, then, wait, heal 1", "heal 1"),
+        ("fault 1, then, wait", "fault 1"),
+        ("fault 1, then, command", "fault 1"),
+        ("command 1, then, command 2", "command 1"),
+        ("given:fault 1, wait, fault 2", "fault 2"),
+        ("given:fault 1, wait, command", "fault 1"),
+        ("given:command 1, command 2", "command 2"),
+        ("given:command 1, wait", "command 1"),
+    ],
+)
+def test_a_window_starts_at_the_first_action_since_the_previous_then_step(context, steps, since):
+    run(context, steps)
+    assert context.windows.current().since == since
+
+
+@pytest.mark.parametrize(("words", "seconds_ago"), [("FAULT 1", 4), ("wait", 2), ("fault 2", 1)])
+def test_a_named_action_counts_from_its_start_and_a_named_wait_from_its_end(context, words, seconds_ago):
+    run(context, "fault 1, wait, then, fault 2")
+    with context.counting_from(words):
+        assert context.windows.current().since_ns == pytest.approx(context.clock.ago(seconds_ago), abs=1e7)
+    assert context.windows.current().since == "fault 2"
+
+
+def test_a_window_cannot_start_at_a_step_that_is_not_there(context):
+    with pytest.raises(FaultError, match="no earlier Given or When step"), context.counting_from("the moon"):
+        pass
+
+
+def test_an_event_before_the_last_fault_is_no_reaction_to_it(context):
+    run(context, "fault 1")
+    context.cluster.machines["rs-01"].reset("fence")
+    run(context, "heal 1, fault 2")
+    with pytest.raises(CheckFailed, match='of "fault 1". The last action was "fault 2"'):
+        Scenario(context).expect_fenced(within_s=30)
+    with context.counting_from("fault 1"):
+        Scenario(context).expect_fenced(within_s=30)
+
+
+@pytest.mark.parametrize(
+    "between",
+    [
+        ["When 15 seconds pass", 'When I run "crm_mon -1" on the standby'],
+        ["When 15 seconds pass", "When the standby is put into standby"],
+        ["When 15 seconds pass", "When all faults are healed"],
+        ["When the storage network of the standby is cut for 15 seconds", "When the fault is over"],
+    ],
+    ids=["look", "harmless fault", "healing", "timed fault"],
+)
+def test_a_later_step_gives_the_cluster_no_more_time(context, between):
+    scenario = Scenario(context, lambda: None)
+    scenario.step("When the heartbeat network of the active node is cut")
+    context.clock.soon(22, context.cluster.machines["rs-01"].power_off, "fence")
+    for step in between:
+        scenario.step(step)
+    with pytest.raises(CheckFailed, match='not within 10 s of "the heartbeat network of the active node is cut"'):
+        scenario.step("Then the active node is fenced within 10 seconds")
+    scenario.step("Then the active node is fenced within 25 seconds")
+
+
+def steps_result(context):
+    return check_steps(History(context.run.log.events(), context.cluster.topology))
+
+
+def test_an_event_that_arrives_after_its_step_fails_the_run(context):
+    run(context, "fault 1")
+    Scenario(context, lambda: None).expect_not_fenced(for_s=5)
+    assert steps_result(context).verdict is Verdict.PASS and 'from "fault 1"' in steps_result(context).reason
+    context.run.log.add(events.PoweredOff(t_ns=context.clock.ago(1), node="rs-01", why="fence"))
+    assert steps_result(context).verdict is Verdict.FAIL
+
+
+def test_a_step_that_gave_up_too_early_leaves_the_run_undecided(context):
+    run(context, "fault 1")
+    with pytest.raises(CheckFailed):
+        Scenario(context, lambda: None).expect_fenced(within_s=5)
+    assert steps_result(context).verdict is Verdict.FAIL
+    context.run.log.add(events.PoweredOff(t_ns=context.clock.ago(2), node="rs-01", why="fence"))
+    assert steps_result(context).verdict is Verdict.UNKNOWN
+
+
+@pytest.mark.parametrize(
+    ("predicate", "arguments", "message"),
+    [
+        ("peace", {}, "no predicate 'peace'"),
+        ("fenced", {"for_s": 1}, "takes within_s"),
+        ("not fenced", {"within_s": 1}, "takes for_s"),
+        ("not fenced", {"nod": "rs-01"}, "nod"),
+        ("does not become primary", {"node": "rs-01", "drbd": "r0"}, "offers no DRBD resource r0"),
+    ],
+)
+def test_a_wrong_expectation_is_refused(context, predicate, arguments, message):
+    with pytest.raises(FaultError, match=message):
+        Scenario(context, lambda: None).expect(predicate, **arguments)
