@@ -138,6 +138,7 @@ def _argument_rules(names: Names, quotes: str) -> Iterator[tuple[str, str, Token
     """
     for name, (term, value) in sorted(names.others.items(), key=lambda item: -len(item[0])):
         yield rf'(?-i:"{re.escape(name)}"|{re.escape(name)})(?! {_LINK}\b)', term, Token(NAME, value)
+    yield r'the node (?:running|hosting|that runs) "([^"]+)"', "", Token(NODE, 'the node that serves "{}" now')
     for role, pattern in _ROLES.items():
         yield pattern, "", Token(NODE, role)
     yield f"(?-i:({ROLE}))", "", Token(NODE, "{}")

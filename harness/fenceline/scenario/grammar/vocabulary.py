@@ -9,7 +9,7 @@ from __future__ import annotations
 #: Articles, auxiliary verbs and adverbs, which never change what a step means.
 GRAMMATICAL = (
     "a an the its their is are was were be been being has have had do does did should must shall will get gets got "
-    "there then now still successfully automatically immediately already currently , ."
+    "there then now still successfully automatically immediately already currently completely , ."
 )
 #: Prepositions that only attach an argument. Unlike "to", "from", "by", "for" and "within", they give it no role.
 LINKING = "of on in at into"
@@ -61,7 +61,7 @@ SYNONYMS = {
     "reset": "power cycle",
     "crash": "die, dies, died",
     "panic": "kernel panic, kernel crash, panicked",
-    "kill": "sigkill",
+    "kill": "sigkill, kill with sigkill",
     "hang": "hung, freeze, froze, frozen, pause, suspend, lock up",
     "resume": "wake up, woken up, unfreeze, unfrozen, unpause, thaw",
     "daemon": "daemon process",
@@ -69,7 +69,9 @@ SYNONYMS = {
     "standby": "standby mode",
     "maintenance": "maintenance mode",
     "cpu": "processor",
-    "busy": "load, usage, utilization, utilisation, stress, saturate",
+    "busy": "load, usage, utilization, utilisation, stress, saturate, peg, max out, heavy load, high load",
+    "disk": "backing disk, backing device, local disk",
+    "fence device": "bmc, ipmi, ipmi interface, ipmi device",
     # networks
     "cut": "sever, block, break, broken, cut off",
     "unplug": "pull",
@@ -94,16 +96,17 @@ SYNONYMS = {
     "no mount": "unmount",
     "fence": "stonith, shot",
     "failover": "fail over, switch over",
+    "failback": "fail back",
     "move": "migrate",
     "takeover": "take over, took over, become active",
     "takeover by": "taken over by",
     "elsewhere": "to another node, to other node, to surviving node, to remaining node, to survivor, to different node",
     "run": "ran",
     "answer": "respond, reachable, available, accessible, serve request, answer request, respond to request",
-    "no answer": "unreachable, unavailable, inaccessible, unresponsive",
+    "no answer": "become unreachable, unreachable, unavailable, inaccessible, unresponsive",
     "no interrupt": "uninterrupted",
     "interrupt": "interruption, disrupt, disruption",
-    "downtime": "outage, down time, failover time, recovery time, rto, total downtime",
+    "downtime": "outage, down time, failover time, recovery time, rto, total downtime, total outage",
     "quorum": "quorate",
     "no quorum": "inquorate, non quorate, lack quorum",
     "survivor": "surviving partition, surviving node, remaining node, majority partition, surviving side",
@@ -147,7 +150,7 @@ IDIOMS = {
     "NAME command run": "NAME execute, NAME command execute",
     # networks
     "NETWORK cut": "NETWORK down, NETWORK fail, NETWORK lose, NETWORK unplug, NETWORK disconnect, NETWORK failure, "
-    "NETWORK disconnect from, NETWORK isolate from",
+    "NETWORK disconnect from, NETWORK isolate from, NETWORK unplug from",
     "NODE whole network cut": "NODE isolate, NODE disconnect",
     "NETWORK split": "cluster split",
     "NETWORK restore": "NETWORK heal, NETWORK back, NETWORK up, NETWORK healthy",
@@ -170,7 +173,8 @@ IDIOMS = {
     "packet late": "late, cause late to",
     "iscsi target stop": "iscsi target down, iscsi target fail",
     "iscsi target start": "iscsi target restore, iscsi target back",
-    "drbd link cut": "drbd link down, drbd link fail, drbd link disconnect, drbd link lose",
+    "drbd link cut": "drbd link down, drbd link fail, drbd link disconnect, drbd link lose, "
+    "drbd link cut between all node",
     "TIME pass": "wait TIME",
     # services
     "failover": "move, relocate, failover elsewhere, failover complete",
@@ -225,15 +229,15 @@ HINTS = {
     "NODE power cut": "NODE fail, NODE down, NODE kill, NODE lose, NODE unplug, NODE offline, NODE go offline",
     "NODE power_on": "NODE back, NODE online, NODE up, NODE restore, NODE healthy, NODE heal",
     "NODE hang": "NODE no answer, NODE stop answer",
-    "cpu overload": "cpu busy",
+    "cpu overload": "cpu busy, put under cpu busy, put under heavy cpu busy",
     "NODE NETWORK cut": "NODE no answer, NODE NETWORK drop, NODE NETWORK cut to, NODE NETWORK cut from",
     "NETWORK split two halves": "split, split_brain",
     "all fault heal": "heal, restore, remove, clear, packet lose remove, packet drop remove, stop late, stop busy",
     "iscsi target stop": "storage network cut, storage network no answer",
     "cluster healthy": "all node online, two node online, cluster quorum, drbd sync, all node up, NAME answer, "
-    "NAME run",
+    "NAME run, no fail action, no fail service action, wait cluster to settle",
     "NAME run NODE": "NAME run survivor, NAME run other, NODE vip, NODE active, NODE primary, NODE filesystem mount",
-    "NAME failover": "NODE failover, failover from NODE, failback, fail back",
+    "NAME failover": "NODE failover, failover from NODE, failback",
     "NAME answer": "NAME run",
     "NAME stop answer": "NAME down, NAME no answer",
     "NODE stop NAME": "NAME no run NODE",
