@@ -186,3 +186,10 @@ def test_the_patches_apply_to_the_newest_sources_of_their_series():
 
 def test_a_worker_behind_ssh_names_its_code_and_ends_with_its_input():
     assert json.loads(subprocess.check_output([FENCELINE, "worker", "-"], input=b"", timeout=300)) == identity()
+
+
+def test_healing_one_fault_does_not_end_another():
+    shutil.copy(Path(__file__).with_name("cases") / "heal-ends-another-fault.feature", ".")
+    with pytest.raises(RuntimeError, match="3 failed") as failure:
+        run(sys.executable, "-m", "pytest", "heal-ends-another-fault.feature", "--driver=virtual")
+    assert len(re.findall(r"^FAIL .* \((?:web-iscsi|haproxy-keepalived)\)$", str(failure.value), re.MULTILINE)) == 3

@@ -410,7 +410,7 @@ def test_rules_that_a_reload_has_removed_end_the_run(cluster, status, listing, i
 
 @pytest.mark.parametrize(("queue", "is_lost"), [("qdisc netem fe: root", False), ("qdisc mq 0: root", True)])
 def test_netem_that_was_removed_ends_the_run(cluster, monkeypatch, queue, is_lost):
-    monkeypatch.setattr(shaper, "prepare_for_heal", lambda cluster, node: True)
+    monkeypatch.setattr(shaper, "wait_until_booted", lambda cluster, node: None)
     cluster.session.return_value.run.return_value = Result("", 0, queue, "", 0.0)
     netem = shaper.NodeShaper({"rs-01": cluster.machine}, settings())
     netem.add(cluster, "rs-01", "service", SimpleNamespace(tc=["netem"]))
@@ -419,7 +419,7 @@ def test_netem_that_was_removed_ends_the_run(cluster, monkeypatch, queue, is_los
 
 
 def test_netem_that_tc_refused_is_not_reported_as_removed(cluster, monkeypatch):
-    monkeypatch.setattr(shaper, "prepare_for_heal", lambda cluster, node: True)
+    monkeypatch.setattr(shaper, "wait_until_booted", lambda cluster, node: None)
     cluster.session.return_value.run.return_value = Result("", 2, "", "Exclusivity flag on", 0.0)
     netem = shaper.NodeShaper({"rs-01": cluster.machine}, settings())
     with pytest.raises(FencelineError, match="exit|Exclusivity"):

@@ -19,7 +19,6 @@ from fenceline.chaos.schedule import SCHEDULE_FILE, ScheduleError, load_schedule
 from fenceline.core.errors import ClusterError, FaultError
 from fenceline.core.progress import Progress
 from fenceline.faults.base import FAULTS, OnNode, fault
-from fenceline.faults.node import switch_on
 from fenceline.judge.check_results import Tally
 from fenceline.judge.evidence import _judge_chaos, _judge_faults
 from fenceline.judge.timeline.history import History
@@ -141,8 +140,12 @@ def test_a_fault_that_is_cut_short_by_a_power_cut_does_not_end_it(
 ):
     """Regression: the node came back and ended an outage that the cluster could not end, which gave PASS."""
 
+    def need_the_node(_, cluster):
+        if not cluster.is_running(A):
+            raise FaultError(f"{A} does not answer")
+
     def lose_connection(_, cluster):
-        monkeypatch.setattr(FAULTS["tickle"], "heal", lambda _, cluster: switch_on(cluster, A))
+        monkeypatch.setattr(FAULTS["tickle"], "heal", need_the_node)
         cluster.clock.sleep(1)
         raise FaultError("the connection was lost")
 
@@ -161,7 +164,7 @@ def test_a_fault_that_is_cut_short_by_a_power_cut_does_not_end_it(
 def test_healing_waits_for_an_older_fault_that_cuts_the_power_later(context, tickle, monkeypatch):
     for method in ("confirm", "confirm_healed"):
         monkeypatch.setattr(FAULTS["power-off-several"], method, lambda *_: {})
-    monkeypatch.setattr(FAULTS["tickle"], "heal", lambda _, cluster: switch_on(cluster, A))
+    monkeypatch.setattr(FAULTS["tickle"], "heal", lambda _, cluster: None)
     actions = (
         {"fault": "power-off-several", "with": {"nodes": [B, A], "interval": 1}, "at": 0},
         {"fault": "tickle", "with": {"node": A}, "at": 0.5, "for": 1},

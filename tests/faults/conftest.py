@@ -7,6 +7,7 @@ from types import SimpleNamespace
 import pytest
 
 from fenceline.core.clock import HOST_CLOCK
+from fenceline.faults import FaultControl
 from fenceline.faults.network import traffic
 from fenceline.faults.provisioned import PROVISIONED, links, packets
 from fenceline.machines.protocol import Power
@@ -14,15 +15,6 @@ from fenceline.model.load import load_topology
 from fenceline.observe.log import EventLog
 from tests.fabrics import Cable, real_fabric, skip_unless
 from tests.faults.tapnet import TapGuest
-
-
-class _Faults:
-    """A fault controller without active faults. It is a class because workers refer to it weakly."""
-
-    @staticmethod
-    def is_claimed_by_other(fault, claim):
-        return False
-
 
 #: Shorter measurement windows, in seconds. Guests that send 200 frames a second need no more.
 SHORT_WINDOWS = (
@@ -80,10 +72,10 @@ def _net(tmp_path_factory):
             boot_deadline=3.0,
             is_running=lambda node: True,
             session=session_of,
-            faults=_Faults(),
             machine=lambda node: SimpleNamespace(power=lambda: Power.ON),
             hardware=lambda node: SimpleNamespace(link=lambda network: Cable(cluster, node, network)),
         )
+        cluster.faults = FaultControl(cluster)
         try:
             yield SimpleNamespace(cluster=cluster, guests=guests)
         finally:

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from fenceline.faults import make_fault
+from fenceline.faults import ActiveFault, FaultControl, make_fault
 from fenceline.machines.protocol import Power
 
 NODE = "rs-01"
@@ -23,3 +23,8 @@ def inject(cluster, name, **parameters):
     fault, since = make_fault(name, **parameters), cluster.clock.now_ns()
     fault.inject(cluster)
     return fault, since
+
+
+def heal(cluster, fault):
+    """Heal a fault that the controller has not injected, with its power, units and cables, but do not confirm that."""
+    FaultControl(cluster)._undo(ActiveFault(0, fault, 0, cluster.clock.now_ns()))

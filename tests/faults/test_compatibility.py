@@ -12,7 +12,7 @@ from fenceline.faults.compatibility import incompatibility
 from fenceline.faults.parameters import types_of
 from fenceline.model.load import load_topology
 from tests.fakes import make_cluster
-from tests.faults.claims_helpers import EXAMPLES, REAL
+from tests.faults.state_helpers import EXAMPLES, REAL
 
 
 @pytest.mark.parametrize("name", REAL)

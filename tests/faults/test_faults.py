@@ -12,7 +12,7 @@ from fenceline.faults import FAULTS, make_fault
 from fenceline.machines.protocol import Power
 from fenceline.model.load import load_topology
 from tests.fakes import make_cluster
-from tests.faults.faults_helpers import NODE, inject, ticking
+from tests.faults.faults_helpers import NODE, heal, inject, ticking
 
 # -- nodes ---------------------------------------------------------------------------------------------------------
 
@@ -75,14 +75,14 @@ def test_tick_of_another_node_does_not_confirm_healing(cluster):
 def test_healing_leaves_a_running_node_alone(cluster, name):
     """Fencing has already switched it on. Healing must be idempotent."""
     fault = make_fault(name, node=NODE)
-    fault.heal(cluster)
+    heal(cluster, fault)
     assert cluster.machines[NODE].calls == []
 
 
 def test_healing_switches_on_a_node_fenced_while_hung(cluster):
     fault, _ = inject(cluster, "hang", node=NODE)
     cluster.machines[NODE].power_off("fence")
-    fault.heal(cluster)
+    heal(cluster, fault)
     assert cluster.machines[NODE].calls[-1] == "start"
 
 
@@ -103,7 +103,7 @@ def test_a_node_that_can_not_be_switched_on_is_not_healed(cluster):
     fault, _ = inject(cluster, "power-off", node=NODE)
     cluster.machines[NODE].stuck = "start"
     with pytest.raises(MachineError, match="rs-01 does not start"):
-        fault.heal(cluster)
+        heal(cluster, fault)
 
 
 @pytest.mark.parametrize("name", ["power-off", "panic", "hang"])
@@ -132,14 +132,14 @@ def test_cut_is_unconfirmed_while_arp_is_answered(cluster):
 def test_cable_that_stays_unplugged_is_not_healed(cluster):
     fault, _ = inject(cluster, "network-cut", node=NODE, networks=("storage",))
     cluster.machines[NODE].stuck = "link"
-    fault.heal(cluster)
+    heal(cluster, fault)
     with pytest.raises(FaultError, match="the cables of rs-01 in storage are still unplugged"):
         fault.confirm_healed(cluster)
 
 
 def test_cable_without_traffic_is_not_healed(cluster):
     fault, _ = inject(cluster, "network-cut", node=NODE, networks=("storage", "heartbeat"))
-    fault.heal(cluster)
+    heal(cluster, fault)
     cluster.fabric.arp = {(NODE, "heartbeat")}
     with pytest.raises(FaultError, match="rs-01 does not answer ARP on storage$"):
         fault.confirm_healed(cluster)
@@ -148,7 +148,7 @@ def test_cable_without_traffic_is_not_healed(cluster):
 def test_healing_a_node_that_is_off_checks_only_the_links(cluster):
     fault, _ = inject(cluster, "network-cut", node=NODE, networks=("storage",))
     cluster.machines[NODE].power_off("fence")
-    fault.heal(cluster)
+    heal(cluster, fault)
     assert fault.confirm_healed(cluster) == {"links": "up", "arp": "rs-01 does not run"}
 
 
@@ -287,11 +287,11 @@ def test_busy_network_gets_no_pings(cluster, nft):
 
 def test_remaining_rule_is_not_healed(cluster, nft):
     fault = make_fault("packet-drop", network="heartbeat", percent=10)
-    fault.heal(cluster)  # the table does not exist, so nothing is deleted
+    heal(cluster, fault)  # the table does not exist, so nothing is deleted
     assert not any("delete" in arguments for arguments, _ in cluster.fabric.commands)
     assert fault.confirm_healed(cluster) == {"rule": "gone"}
     nft["tables"] += f"table bridge {fault._table}\n"
-    fault.heal(cluster)
+    heal(cluster, fault)
     assert cluster.fabric.commands[-1][0] == ("nft", "delete", "table", "bridge", fault._table)
     with pytest.raises(FaultError, match="the drop rule on heartbeat is still there"):
         fault.confirm_healed(cluster)
@@ -332,13 +332,14 @@ def test_overload_is_confirmed_by_a_silent_running_machine(cluster):
 def test_healing_overload_waits_or_switches_the_node_on(cluster):
     fault = make_fault("cpu-overload", node=NODE, seconds=1)
     with pytest.raises(FaultError, match="a tick of rs-01's agent"):
-        fault.heal(cluster)
+        heal(cluster, fault)
     with ticking(cluster):
-        fault.heal(cluster)
+        heal(cluster, fault)
         assert "950000" in cluster.sessions[NODE].commands[-1]
         fault.confirm_healed(cluster)
     cluster.machines[NODE].power_off("fence")
-    fault.heal(cluster)
+    with ticking(cluster):
+        heal(cluster, fault)
     assert cluster.machines[NODE].power() is Power.ON
 
 
@@ -349,12 +350,13 @@ def test_daemon_kill(cluster):
         # the kernel truncates process names to 15 characters
         assert "pgrep -o -x pacemaker-contr" in cluster.sessions[NODE].commands[0]
         cluster.faults.heal(active)
-        assert cluster.stack.calls == [f"start_daemon {NODE} pacemaker-controld"]
+        assert ["systemctl", "--no-block", "start", "corosync", "pacemaker"] in cluster.sessions[NODE].commands
         cluster.sessions[NODE].answer = lambda command: 1
         with pytest.raises(FaultError, match=f"pacemaker-controld to run on {NODE}"):
             active.fault.confirm_healed(cluster)
         cluster.machines[NODE].power_off("fence")
-        active.fault.heal(cluster)
+        cluster.sessions[NODE].answer = lambda command: 0
+        heal(cluster, active.fault)
         assert cluster.machines[NODE].power() is Power.ON
 
 
@@ -410,14 +412,14 @@ def test_service_kill(cluster):
         fault.confirm(cluster, since)
     cluster.log.record("guest", NODE, "listen", {"port": 80, "present": False})
     assert fault.confirm(cluster, since)["port"] == 80
-    fault.heal(cluster)
+    heal(cluster, fault)
     assert fault.confirm_healed(cluster) == {"healed_by": "nothing: left to the cluster"}
 
 
 def test_healing_restarts_a_proxy_if_the_stack_only_moves_addresses(tmp_path):
     with make_cluster(load_topology("haproxy-keepalived"), tmp_path) as cluster:
         fault = make_fault("service-kill", node="lb1", service="web")
-        fault.heal(cluster)
+        heal(cluster, fault)
         assert cluster.stack.calls == ["start_daemon lb1 haproxy"]
         assert fault.confirm_healed(cluster) == {"healed_by": "its start"}
 

@@ -18,6 +18,7 @@ from fenceline.machines.protocol import Power
 from fenceline.model.load import load_topology, parse_topology
 from fenceline.observe.log import EventLog
 from tests.clocks import FakeClock
+from tests.faults.faults_helpers import heal
 from tests.faults.guest_effects_helpers import Guest
 from tests.model.sample import raw
 
@@ -361,11 +362,10 @@ def test_scripts_for_the_guest_are_python(name):
 
 
 def test_healing_starts_a_daemon_that_is_not_respawned(cluster):
-    started = []
-    cluster.stack.start_daemon = lambda *arguments: started.append(arguments)
-    make_fault("daemon-respawn-loop", node="rs-01", daemon="corosync").heal(cluster)
-    assert started == [("rs-01", "corosync")]
-    assert "kill -KILL -- -$(cat /run/fenceline-respawn-corosync.pid)" in cluster.guests["rs-01"].asked[-1]
+    heal(cluster, make_fault("daemon-respawn-loop", node="rs-01", daemon="corosync"))
+    *_, undo, start = cluster.guests["rs-01"].asked
+    assert "kill -KILL -- -$(cat /run/fenceline-respawn-corosync.pid)" in undo
+    assert start == "systemctl --no-block start corosync pacemaker"
 
 
 @pytest.mark.parametrize("slow", [0.0, -3.0])

@@ -276,7 +276,7 @@ def test_switching_on_a_node_that_was_never_off_is_an_error(context):
 
 def test_one_component_is_started_where_all_were_stopped(context):
     step_for(context, "corosync is started again on the standby")()
-    assert context.cluster.session("rs-02").commands == [["systemctl", "start", "corosync.service"]]
+    assert context.cluster.session("rs-02").commands == [["systemctl", "--no-block", "start", "corosync"]]
 
 
 def test_deadlines_start_before_the_injection(context):

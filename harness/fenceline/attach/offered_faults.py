@@ -13,7 +13,7 @@ from fenceline.attach.settings import FILE, AttachSettings
 from fenceline.attach.stop import StopSwitch
 from fenceline.core.errors import FaultError, RunStopped
 from fenceline.faults.admin.commands import Move
-from fenceline.faults.base import ActiveFault, Fault, FaultControl, HasEffect
+from fenceline.faults.base import Fault, FaultControl, HasEffect
 from fenceline.faults.cluster_handle import ChangesConfiguration, ClusterHandle
 from fenceline.faults.machine.crash import PowerOff
 from fenceline.faults.machine.restart import PowerOffSeveral, Reset
@@ -21,6 +21,7 @@ from fenceline.faults.network.cables import CutOneByOne
 from fenceline.faults.network.traffic import NodeTraffic
 from fenceline.faults.process.hang import DaemonHang, DaemonRespawnLoop, ServiceHang, service_daemon
 from fenceline.faults.process.kill import DaemonKill, ServiceKill
+from fenceline.faults.state import ActiveFault
 from fenceline.stacks.attached import AttachedStack, RestoresConfiguration
 
 _STOP = "stop the cluster software with systemctl"
@@ -187,12 +188,12 @@ class LiveFaultControl(FaultControl):
             node.agent.note_injected(key_of(fault))
         return active
 
-    def _heal_and_confirm(self, fault: Fault) -> dict[str, object]:
+    def _heal_and_confirm(self, active: ActiveFault) -> dict[str, object]:
         for node in self._cluster.nodes.values():
-            node.agent.require_safe_to_undo(key_of(fault))
-        evidence = super()._heal_and_confirm(fault)
+            node.agent.require_safe_to_undo(key_of(active.fault))
+        evidence = super()._heal_and_confirm(active)
         for node in self._cluster.nodes.values():
-            node.agent.drop(key_of(fault))
+            node.agent.drop(key_of(active.fault))
         return evidence
 
     def refusal_reason(self, fault: Fault) -> str | None:

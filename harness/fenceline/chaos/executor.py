@@ -40,7 +40,7 @@ from fenceline.scenario.windows import Change
 #: How long the last actions may take to end. Healing may have to wait for a boot, and be repeated. Emulated machines
 #: get longer.
 _STOP_TIMEOUT_S = 240.0
-_POWER_POLL_S = 0.5
+_OBSTACLE_POLL_S = 0.5
 #: Returns why this host cannot inject the fault of that name, or None if it can.
 UnsupportedReason = Callable[[str], str | None]
 
@@ -71,7 +71,7 @@ class ScheduleExecutor:
     _second: int = 0  # the timed actions before it have their threads
     _threads: list[Task] = field(default_factory=list)
     _armed: list[AnchoredAction] = field(default_factory=list)
-    _awaiting_power: list[ActiveFault] = field(default_factory=list)  # at the end of the schedule
+    _obstructed: list[ActiveFault] = field(default_factory=list)  # at the end of the schedule
     _lock: threading.Lock = field(default_factory=threading.Lock)
 
     def __post_init__(self) -> None:
@@ -194,7 +194,7 @@ class ScheduleExecutor:
         hung = [thread.name for thread in self._threads if thread.is_alive]
         if hung:
             raise ClusterError(f"an action of the schedule did not end: {'; '.join(hung)}")
-        for active in sorted(self._awaiting_power, key=lambda active: -active.id):
+        for active in cluster.faults.in_healing_order(self._obstructed):
             self._heal(active)
 
     def _execute_guarded(self, number: int, action: Action) -> None:
@@ -217,27 +217,27 @@ class ScheduleExecutor:
         if seconds is None and not self.heals_all:
             return
         self._finished.wait(self.schedule.length if seconds is None else seconds)
-        self._heal_when_powered(active)
+        self._heal_when_possible(active)
 
-    def _heal_when_powered(self, active: ActiveFault) -> None:
-        """Heal ``active``. Wait while another fault keeps its machine off, even if that begins during the healing."""
-        cluster = self.context.cluster
+    def _heal_when_possible(self, active: ActiveFault) -> None:
+        """Heal ``active``. Wait while another fault obstructs that, even if that begins during the healing."""
+        cluster, state = self.context.cluster, self.context.cluster.faults.state
 
         def must_wait() -> bool:
             # An attempt that has failed may have needed any machine.
             needed = cluster.machines if active.should_end else ()
-            return cluster.faults.awaits_power(active) or any(map(cluster.faults.keeping_off, needed))
+            return bool(state.heal_obstacle(active)) or any(map(state.keeping_down, needed))
 
         self._heal(active)
         while not active.healed and must_wait():
-            if self._finished.wait(_POWER_POLL_S):
-                self._awaiting_power.append(active)
+            if self._finished.wait(_OBSTACLE_POLL_S):
+                self._obstructed.append(active)
                 return
             if not must_wait():
                 self._heal(active)
 
     def _heal(self, active: ActiveFault) -> None:
-        if not self._should_heal or self.context.cluster.faults.awaits_power(active):
+        if not self._should_heal or self.context.cluster.faults.state.heal_obstacle(active):
             return
         try:
             self.context.cluster.faults.heal(active)
@@ -294,7 +294,7 @@ class ScheduleExecutor:
             for leftover in [
                 candidate for candidate in faults.active if candidate.id not in earlier_ids and candidate.fault is fault
             ]:
-                self._heal_when_powered(leftover)
+                self._heal_when_possible(leftover)
             return None
         with self._lock:
             self.confirmed += 1

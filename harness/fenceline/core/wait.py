@@ -6,6 +6,7 @@ from collections.abc import Callable
 
 from fenceline.core.clock import Clock
 from fenceline.core.errors import Timeout
+from fenceline.core.interrupts import waiting
 
 #: The default time between two polls, in seconds.
 POLL_INTERVAL_S = 0.1
@@ -40,6 +41,12 @@ def timed_out(text: str, waited: float) -> Exception:
     return Timeout(text, waited)
 
 
+def pause(clock: Clock, seconds: float) -> None:
+    """Sleep for ``seconds`` between two changes. Ctrl-C ends it."""
+    with waiting():
+        clock.sleep(seconds)
+
+
 def poll_until(
     clock: Clock,
     condition: Callable[[], object],
@@ -71,4 +78,4 @@ def poll_until(
             return deadline.elapsed_s
         if deadline.has_passed:
             raise error(f"waited {within:g} s for {what}", deadline.elapsed_s)
-        clock.sleep(max(interval_s, min(backoff * deadline.elapsed_s, deadline.remaining_s)))
+        pause(clock, max(interval_s, min(backoff * deadline.elapsed_s, deadline.remaining_s)))

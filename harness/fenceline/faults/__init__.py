@@ -4,6 +4,7 @@ Each fault is one class in a sub-package. The registry finds it through the ``fe
 ``fenceline.faults.base.Fault`` for what a fault class provides.
 """
 
-from fenceline.faults.base import FAULTS, ActiveFault, Fault, FaultControl, duration_of, make_fault
+from fenceline.faults.base import FAULTS, Fault, FaultControl, duration_of, make_fault
+from fenceline.faults.state import ActiveFault
 
 __all__ = ["FAULTS", "ActiveFault", "Fault", "FaultControl", "duration_of", "make_fault"]

@@ -69,24 +69,25 @@ class Worker:
         return self._task.is_alive
 
 
-# Faults are immutable, so their workers are kept here: {the cluster's FaultControl: {fault: its worker}}.
-_workers: weakref.WeakKeyDictionary[Any, dict[Any, Worker]] = weakref.WeakKeyDictionary()
+# Faults are immutable, so their workers are kept here: {the cluster's FaultControl: {id of the fault: its worker}}.
+# An equal fault may follow one that has ended but is not healed yet.
+_workers: weakref.WeakKeyDictionary[Any, dict[int, Worker]] = weakref.WeakKeyDictionary()
 
 
 def start_worker(cluster: ClusterHandle, fault: Any, iteration: Iteration, pause_s: float) -> None:
     """Start the background worker of a fault.
 
     Raises:
-        FaultError: If an identical fault already has one.
+        FaultError: If it already has one.
     """
     workers = _workers.setdefault(cluster.faults, {})
-    if fault in workers:
+    if id(fault) in workers:
         raise FaultError(f"{fault.name} is already active")
 
     def report_bug(reason: str) -> None:
         cluster.log.add(HarnessFailure(reason=reason))
 
-    workers[fault] = Worker(f"fault {fault.name}", iteration, pause_s, report_bug, cluster.clock)
+    workers[id(fault)] = Worker(f"fault {fault.name}", iteration, pause_s, report_bug, cluster.clock)
 
 
 def stop_worker(cluster: ClusterHandle, fault: Any) -> None:
@@ -95,18 +96,18 @@ def stop_worker(cluster: ClusterHandle, fault: Any) -> None:
     Raises:
         FaultError: If the worker has already failed, or does not stop in time.
     """
-    worker = _workers.get(cluster.faults, {}).pop(fault, None)
+    worker = _workers.get(cluster.faults, {}).pop(id(fault), None)
     if worker is not None:
         worker.stop()
 
 
 def stop_workers(cluster: ClusterHandle) -> None:
     """Stop all background workers of ``cluster``, without healing their faults."""
-    for fault in list(_workers.get(cluster.faults, ())):
+    for worker in _workers.pop(cluster.faults, {}).values():
         with contextlib.suppress(FaultError):
-            stop_worker(cluster, fault)
+            worker.stop()
 
 
 def worker_of(cluster: ClusterHandle, fault: Any) -> Worker | None:
     """Return the background worker of a fault, or None if it has none."""
-    return _workers.get(cluster.faults, {}).get(fault)
+    return _workers.get(cluster.faults, {}).get(id(fault))

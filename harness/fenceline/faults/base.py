@@ -6,16 +6,19 @@ confirm healed.
 
 from __future__ import annotations
 
+import contextlib
 import itertools
 import sys
-from collections.abc import Callable
+from collections.abc import Callable, Iterable, Iterator
 from dataclasses import MISSING, asdict, dataclass, fields
 from typing import TYPE_CHECKING, Any, ClassVar, Protocol, cast
 
 from fenceline.core.errors import ClusterError, CommandIgnored, FaultError, FencelineError, MachineError, Timeout
+from fenceline.core.interrupts import interruptible_only_at_waits
 from fenceline.core.registry import Registry
-from fenceline.faults.claims import Claim, ClaimTracker, OneShot, ended_by_restart_of, power_claim
+from fenceline.faults.claims import OneShot, PowerOf, UnitOf, claims_of, ended_by_restart_of, healed_inside
 from fenceline.faults.parameters import Node, parse_parameters, types_of
+from fenceline.faults.state import ActiveFault, FaultState
 from fenceline.faults.step_text import StepText
 from fenceline.model.event import (
     FaultBegin,
@@ -49,13 +52,17 @@ class Fault(Protocol):
         confirm: Observe the effect independently of the command that caused it, and return the evidence. Raise
             ``FaultError`` if there is no effect. It must not need the cluster's reaction, which is under test (see
             ``wait_for_reaction``). Raise ``CommandIgnored`` if the cluster does not carry out an accepted command.
-        heal: Undo the fault. It must be idempotent, and must work on a node that is hung, fenced or disconnected. It
-            must not disturb a node that has rebooted or recovered meanwhile.
+        heal: Undo the fault, apart from power, units and cables, which ``fenceline.faults.state`` restores afterwards.
+            It must be idempotent, and must not disturb a node that has rebooted or recovered meanwhile.
         confirm_healed: Like ``confirm``, for the end of the effect.
 
     Optional members:
         inject_steps, heal_steps: The Gherkin steps that inject and heal it (``fenceline.faults.step_text``).
-        claims(topology): What it reserves against other faults, such as a cable (``fenceline.faults.claims``).
+        claims(topology): The state that it needs, such as an unplugged cable (``fenceline.faults.claims``).
+        restores(topology): The power and units that it does not claim, but may leave down, such as a killed daemon.
+        healed_inside(topology): The machines in which ``heal`` runs commands. They are switched on first.
+        restarts_machine, replaces_system, is_healed_by_reset(topology): True if it does that to its ``node``, which
+            may end other faults.
         needs: Its requirements on the topology (``fenceline.faults.compatibility``) and on the host and guests
             (``fenceline.faults.requirements``).
         incompatibility(topology): Why it cannot be injected, if ``needs`` cannot express that; otherwise None.
@@ -161,8 +168,7 @@ def ending_fields(fault: Fault, topology: Topology) -> dict[str, Any]:
         event_fields["lasts_s"] = duration_of(fault)
     if isinstance(fault, OneShot):
         event_fields["once"] = True
-    machines = ended_by_restart_of(fault, topology)
-    if machines:
+    elif machines := ended_by_restart_of(fault, topology):
         event_fields["gone_with"] = list(machines)
     return event_fields
 
@@ -234,26 +240,6 @@ def make_fault(name: str, **parameters: Any) -> Fault:
         raise FaultError(f"fault {name}: {error}") from error
 
 
-@dataclass
-class ActiveFault:
-    """A fault that has been injected.
-
-    Attributes:
-        id: Its number in the event log.
-        entry: Its entry in the undo journal.
-        evidence: The observation that confirmed it; None if it is not confirmed.
-        should_end: Whether healing it has been requested.
-    """
-
-    id: int
-    fault: Fault
-    entry: int
-    begun_ns: int
-    evidence: dict[str, Any] | None = None
-    should_end: bool = False
-    healed: bool = False
-
-
 _MAX_HEAL_RETRIES = 2  # a node that is fenced more often than this during healing is in a fence loop
 _POWER_OFF_DELAY_S = 5.0  # a command fails as soon as its machine dies, but the driver reports that later
 
@@ -268,7 +254,9 @@ class FaultControl:
         self._cluster, self._before_change = cluster, before_change
         self._ids = itertools.count(1)
         self.active: list[ActiveFault] = []
+        self.state = FaultState(cluster, self.active)
 
+    @interruptible_only_at_waits()
     def inject(self, fault: Fault, generated: bool = False) -> ActiveFault:
         """Inject a fault and wait until it is confirmed.
 
@@ -331,59 +319,26 @@ class FaultControl:
         """Return why a fault cannot be injected into this cluster now, or None if it can."""
         from fenceline.faults.compatibility import incompatibility
 
-        return incompatibility(fault, self._cluster.topology) or self._claims().conflict(fault)
+        return incompatibility(fault, self._cluster.topology) or self.state.conflict(fault)
 
-    def _claims(self) -> ClaimTracker:
-        return ClaimTracker(self._cluster.topology, self.active, self._cluster.log.events, self._cluster.clock)
-
-    def is_claimed_by_other(self, fault: object, claim: Claim) -> bool:
-        """Return whether another active fault also holds a claim of ``fault``, which is being healed."""
-        healing = next((active for active in self.active if active.fault is fault), None)
-        return healing is not None and bool(self._claims().other_holders(healing, claim))
-
-    def keeping_off(self, node: str) -> ActiveFault | None:
-        """Return the fault that has taken the machine ``node`` down and is not to end yet, or None."""
-        claims = self._claims()
-        for active in list(self.active):
-            if not active.should_end and claims.holds(active, power_claim(node)):
-                impact = active.fault.impact(self._cluster.topology)
-                if node in impact.lost | impact.left:
-                    return active
-        return None
-
-    def awaits_power(self, active: ActiveFault) -> bool:
-        """Return whether healing ``active`` must wait, because another fault keeps its machine off or paused."""
-        fault, topology = active.fault, self._cluster.topology
-        held = {
-            node
-            for node in fault.targets
-            for other in self._claims().other_holders(active, power_claim(node))
-            if not self._cluster.is_running(node) and (other.id > active.id or other is self.keeping_off(node))
-        }
-        # Fence devices, and the network between the other machines, are repaired from outside.
-        if not held or fault.impact(topology).affects_only_fencing:
-            return False
-        return held == set(fault.targets) or bool(ended_by_restart_of(fault, topology))
-
+    @interruptible_only_at_waits()
     def heal(self, active: ActiveFault) -> None:
         """Heal one fault. Do nothing if it is already healed.
 
         Raises:
+            FaultError: If that would end another fault. Nothing has changed then.
             FencelineError: If healing fails. The failure is logged, and the machines must not be reused.
         """
         self._before_change()  # first, because another thread may heal the fault meanwhile
         if active.healed:
             return
+        if obstacle := self.state.heal_obstacle(active):
+            raise FaultError(f"{active} cannot be healed now: {obstacle}")
         active.should_end = True
         log = self._cluster.log
         start_s = log.clock.now()
         try:
-            others = self._claims().remaining_holders(active)
-            if others:
-                # "left_to": the faults that still need the same effect, the last of which will undo it.
-                evidence = {"left_to": [f"{other.id} ({other.fault.name})" for other in others]}
-            else:
-                evidence = self._heal_and_confirm(active.fault)
+            evidence = self._heal_and_confirm(active)
         except FencelineError as error:
             log.add(FaultUnhealed(id=str(active.id), reason=error.message))
             raise
@@ -393,7 +348,7 @@ class FaultControl:
         seconds = round(log.clock.now() - start_s, 3)
         log.add(FaultHealed(id=str(active.id), evidence=evidence, seconds=seconds))
 
-    def _heal_and_confirm(self, fault: Fault) -> dict[str, Any]:
+    def _heal_and_confirm(self, active: ActiveFault) -> dict[str, Any]:
         """Heal a fault and return the evidence.
 
         Retry if a machine loses power meanwhile, because the cluster may still be fencing in response to the fault.
@@ -402,8 +357,10 @@ class FaultControl:
         while True:
             start_ns = self._cluster.log.clock.now_ns()
             try:
-                fault.heal(self._cluster)
-                return fault.confirm_healed(self._cluster)
+                if heirs := self._undo(active):
+                    # "left_to": the faults that still need the same state, the last of which will restore it.
+                    return {"left_to": sorted({f"{heir.id} ({heir.fault.name})" for heir in heirs})}
+                return active.fault.confirm_healed(self._cluster)
             except FencelineError as error:
                 retries -= 1
                 if retries >= 0 and self._has_lost_a_machine(start_ns, error):
@@ -412,6 +369,27 @@ class FaultControl:
                     # The fault is gone and no other hinders the cluster, so this is for the recovery check.
                     return {"not_recovered": error.message}
                 raise
+
+    def _undo(self, active: ActiveFault) -> list[ActiveFault]:
+        """Bring the cluster to the state without ``active``. Return the faults that keep its effect from ending."""
+        fault, state, topology = active.fault, self.state, self._cluster.topology
+        claimed = {claim.resource for claim in claims_of(fault, topology)}
+        # Nothing is left to undo in a machine that stays off, or of a setting that another fault has taken over.
+        heirs = list(state.restore(map(PowerOf, healed_inside(fault, topology))).values())
+        if heirs and not ended_by_restart_of(fault, topology) and claimed:
+            raise FaultError(f"{heirs[0]} has taken its machine down meanwhile")
+        heirs += filter(None, (state.holder_of(resource) for resource in claimed if isinstance(resource, str)))
+        try:
+            if not heirs:
+                fault.heal(self._cluster)
+        except FencelineError:
+            with contextlib.suppress(FencelineError):  # a failed worker must not leave a pause or a cut behind
+                state.restore(resource for resource in claimed if not isinstance(resource, str))
+            raise
+        for part, heir in state.restore(state.parts_of(active)).items():
+            if isinstance(part, UnitOf) or (isinstance(part, PowerOf) and part in claimed):
+                heirs.append(heir)
+        return heirs
 
     def _has_lost_a_machine(self, since_ns: int, error: FencelineError) -> bool:
         within = 0.0 if isinstance(error, FaultError) else _POWER_OFF_DELAY_S
@@ -422,22 +400,28 @@ class FaultControl:
         return True
 
     def heal_all(self) -> list[str]:
-        """Heal all active faults, newest first, and return one message for each that could not be healed.
+        """Heal all active faults, and return one message for each that could not be healed.
 
         A fault that fails to heal is retried after an older one has been healed, because the older one may have been
         the obstacle (for example, a node that is too slow to join).
         """
         problems: list[str] = []
         should_retry = False
-        for active in self.active:
-            active.should_end = True
-        for active in list(reversed(self.active)):
+        for active in self.in_healing_order(self.active):
             try:
                 self.heal(active)
                 should_retry = bool(problems)
             except FencelineError as error:
                 problems.append(f"{active.fault.name}: {error.message}")
         return self.heal_all() if should_retry else problems
+
+    def in_healing_order(self, faults: Iterable[ActiveFault]) -> Iterator[ActiveFault]:
+        """Yield ``faults`` while the caller heals them: each time the newest one that no other fault obstructs."""
+        remaining = sorted(faults, key=lambda active: -active.id)
+        while remaining:
+            chosen = next((active for active in remaining if not self.state.heal_obstacle(active)), remaining[0])
+            remaining.remove(chosen)
+            yield chosen
 
     @property
     def blocking_recovery(self) -> list[ActiveFault]:
@@ -446,12 +430,9 @@ class FaultControl:
         These have a lasting impact and have not ended by themselves. A slow fence device or a moved service does not
         count.
         """
-        claims, topology = self._claims(), self._cluster.topology
-        return [
-            active
-            for active in self.active
-            if not active.fault.impact(topology).is_transient and not claims.has_released(active)
-        ]
+        topology = self._cluster.topology
+        lasting = (active for active in self.active if not active.fault.impact(topology).is_transient)
+        return [active for active in lasting if isinstance(active.fault, OneShot) or self.state.held_by(active)]
 
     def active_by_name(self, name: str) -> list[ActiveFault]:
         """Return the active faults with the given name."""

@@ -5,13 +5,13 @@ These protocols keep both independent of the code that builds the cluster.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Collection, Mapping, Sequence
+from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass
-from typing import TYPE_CHECKING, Literal, Protocol, runtime_checkable
+from typing import TYPE_CHECKING, Any, Literal, Protocol, runtime_checkable
 
 if TYPE_CHECKING:
     from fenceline.core.clock import Clock
-    from fenceline.faults.claims import Claim, InjectedFault
+    from fenceline.faults.claims import Part
     from fenceline.fencing.bmc import BmcRack
     from fenceline.fencing.pdu import PduRack
     from fenceline.journal.journal import Journal
@@ -26,6 +26,22 @@ if TYPE_CHECKING:
     from fenceline.stacks.state import ClusterState
 
 
+class InjectedFault(Protocol):
+    """The part of ``fenceline.faults.ActiveFault`` that faults use."""
+
+    fault: Any
+    begun_ns: int
+
+
+class WantedState(Protocol):
+    """Implemented and documented in ``fenceline.faults.state``."""
+
+    def holder_of(self, resource: Part) -> InjectedFault | None: ...
+    def keeping_down(self, node: str) -> InjectedFault | None: ...
+    def restore(self, parts: Iterable[Part]) -> object: ...
+    def release(self, parts: Sequence[Part]) -> None: ...
+
+
 class Faults(Protocol):
     """The active faults. Implemented by ``fenceline.faults.FaultControl``."""
 
@@ -34,8 +50,8 @@ class Faults(Protocol):
     @property
     def blocking_recovery(self) -> Sequence[InjectedFault]: ...
     def active_by_name(self, name: str) -> Sequence[InjectedFault]: ...
-    def is_claimed_by_other(self, fault: object, claim: Claim) -> bool: ...
-    def keeping_off(self, node: str) -> InjectedFault | None: ...
+    @property
+    def state(self) -> WantedState: ...
 
 
 class Agents(Protocol):
@@ -80,8 +96,8 @@ class Cables(Effect, Protocol):
 class PacketFilter(Protocol):
     """Rules that drop packets. ``table`` identifies them, so that an equal effect can heal them."""
 
-    def cables(self, table: str, node: str, networks: Sequence[str], stays_cut: Callable[[str], bool]) -> Cables:
-        """Drop everything to and from ``node``. ``stays_cut(network)`` says whether another fault holds that cable."""
+    def cables(self, table: str, node: str, networks: Sequence[str]) -> Cables:
+        """Drop everything to and from ``node``."""
 
     def links(self, table: str, networks: Sequence[str], links: Collection[tuple[str, str]]) -> Effect:
         """Drop everything on ``links``, which are (sender, receiver)."""

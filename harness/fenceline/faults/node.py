@@ -5,17 +5,16 @@ Fenceline's agent runs in every guest and sends a tick four times a second. The 
 
 from __future__ import annotations
 
-import math
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any, ClassVar
 
 from fenceline.core.clock import SECOND
 from fenceline.core.errors import FaultError, Timeout
-from fenceline.faults.base import Fault, OnNode, is_event, wait_for_event
+from fenceline.faults.base import OnNode, is_event, wait_for_event
+from fenceline.faults.boot import wait_until_booted
 from fenceline.faults.claims import Claim, guest_claim, power_claim
 from fenceline.faults.step_text import StepText
-from fenceline.machines.protocol import Power
-from fenceline.model.event import AgentStart, PoweredOff, PoweredOn, Tick
+from fenceline.model.event import AgentStart, PoweredOff, Tick
 from fenceline.stacks.attached import AttachedStack
 
 if TYPE_CHECKING:
@@ -23,8 +22,6 @@ if TYPE_CHECKING:
     from fenceline.model.topology import Topology
 
 SILENCE_S = 1.0  # this much silence of the agent proves that the guest is not running
-#: Waits for the units that set a guest up. The wait is short, because another fault may block them.
-AWAIT_SETUP = "timeout 20 sh -c 'while systemctl list-jobs --no-legend | grep -q fenceline; do sleep 0.5; done'"
 
 
 def confirm_silent(cluster: ClusterHandle, node: str, seconds: float = SILENCE_S, within: float = 0.75) -> None:
@@ -64,18 +61,6 @@ def wait_until_reachable(cluster: ClusterHandle, node: str) -> float:
     return waited
 
 
-def switch_on(cluster: ClusterHandle, node: str) -> None:
-    """Switch a node on if it is off.
-
-    Raises:
-        FaultError: If another fault keeps it off. Switching it on would cut the outage of that fault short.
-    """
-    if cluster.machine(node).power() is Power.OFF:
-        if other := cluster.faults.keeping_off(node):
-            raise FaultError(f"fault {other.id} ({other.fault.name}) keeps {node} off: heal it first")
-        cluster.power_on(node)
-
-
 def lost_power_since(cluster: ClusterHandle, node: str, since_ns: int) -> bool:
     """Return whether a node has lost power since ``since_ns``, which usually means that it was fenced."""
     return any(is_event(PoweredOff, node)(event) for event in cluster.log.events() if event.t_ns >= since_ns)
@@ -90,58 +75,6 @@ def wait_for_boot(cluster: ClusterHandle, node: str, since_ns: int, extra_s: flo
     return wait_for_event(
         cluster, is_event(AgentStart, node), extra_s + cluster.boot_deadline, f"{node} to boot again", since_ns
     )
-
-
-def start_component(cluster: ClusterHandle, node: str, component: str) -> bool:
-    """Start one systemd unit of the cluster software, unless it is running, and return whether that succeeded."""
-    return cluster.session(node).run(["systemctl", "start", f"{component}.service"], within=60, check=False).ok
-
-
-def has_rebooted_during(cluster: ClusterHandle, node: str, fault: Fault | None = None) -> bool:
-    """Return whether ``node`` was switched on since the active ``fault`` began, or since any active fault did."""
-    begun_ns = [active.begun_ns for active in cluster.faults.active if fault is None or active.fault is fault]
-    since_ns, is_boot = min(begun_ns, default=math.inf), is_event(PoweredOn, node, baseline=False)
-    return any(event.t_ns > since_ns and is_boot(event) for event in cluster.log.events())
-
-
-def wait_until_booted(cluster: ClusterHandle, node: str, extra_s: float = 0.0) -> None:
-    """Wait until SSH answers on ``node``, and if it was rebooted, until it has its disks and has started its software.
-
-    Healing would otherwise race with the boot: it could log in to a target twice, or start Pacemaker before that login.
-
-    Raises:
-        FencelineError: If SSH takes more than ``extra_s`` seconds longer than a boot may.
-    """
-    session = cluster.session(node)
-    session.wait(extra_s + cluster.boot_deadline)
-    if has_rebooted_during(cluster, node):
-        session.run(AWAIT_SETUP, within=cluster.boot_deadline, check=False)
-
-
-def is_up_after_boot(cluster: ClusterHandle, node: str) -> bool:
-    """Return whether a node is running. If it is, wait for SSH, because it may be booting after it was fenced.
-
-    Raises:
-        FencelineError: If it does not boot in time.
-    """
-    if not cluster.is_running(node):
-        return False
-    wait_until_booted(cluster, node)
-    return True
-
-
-def prepare_for_heal(cluster: ClusterHandle, node: str, extra_s: float = 0.0) -> bool:
-    """Prepare to heal a fault inside a guest, and return whether there is anything to undo.
-
-    If the node is on, wait for SSH: it may be booting, or refuse logins for ``extra_s`` seconds. If it is off because
-    it was fenced, only switch it on, since it boots without the fault.
-    """
-    power = cluster.machine(node).power()
-    if power is Power.OFF:
-        switch_on(cluster, node)
-    elif power is Power.ON:
-        wait_until_booted(cluster, node, extra_s)
-    return power is Power.ON
 
 
 def with_cleanup(stack: AttachedStack, script: str, service: str, node: str) -> str:
@@ -167,6 +100,9 @@ class GuestFault(OnNode):
     def claims(self, topology: Topology) -> frozenset[Claim]:
         return frozenset({guest_claim(self.claimed_resource or f"the effect of {self.name}", self.node)})
 
+    def healed_inside(self, topology: Topology) -> tuple[str, ...]:
+        return self.targets
+
     def _run(self, cluster: ClusterHandle, command: str, within: float = 20.0) -> str:
         return cluster.session(self.node).run(command, within=within).out
 
@@ -180,8 +116,8 @@ class GuestFault(OnNode):
         return {self.node: with_cleanup(stack, script, service, self.node) if service else script}
 
     def heal(self, cluster: ClusterHandle) -> None:
-        if prepare_for_heal(cluster, self.node):
-            self._run(cluster, self._undo_command(cluster), 30)
+        wait_until_booted(cluster, self.node)
+        self._run(cluster, self._undo_command(cluster), 30)
 
     def confirm_healed(self, cluster: ClusterHandle) -> dict[str, Any]:
         waited = wait_until_reachable(cluster, self.node)
@@ -202,6 +138,9 @@ class MachineFault(OnNode):
 
     def claims(self, topology: Topology) -> frozenset[Claim]:
         return frozenset({power_claim(self.node)})
+
+    def heal(self, cluster: ClusterHandle) -> None:
+        """Do nothing: the power is restored with the claim."""
 
     def confirm_healed(self, cluster: ClusterHandle) -> dict[str, Any]:
         return {"waited_s": round(wait_for_tick(cluster, self.node, cluster.boot_deadline), 3)}

@@ -20,6 +20,7 @@ from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PrivateKey
 
 from fenceline.core.clock import HOST_CLOCK, Clock
 from fenceline.core.errors import ClusterError, CommandFailed, MachineError, Timeout
+from fenceline.core.wait import pause
 
 # Faults break connections, and callers get that as an error. Without a handler, Python would also print it.
 logging.getLogger("paramiko").addHandler(logging.NullHandler())
@@ -295,7 +296,7 @@ def wait_until_reachable(session: RunsCommands, clock: Clock, within: float, exp
             return clock.now() - start_s
         except (MachineError, Timeout, ClusterError) as error:
             last_error = error.message
-        clock.sleep(0.1)  # a refused connection gives no event to wait for
+        pause(clock, 0.1)  # a refused connection gives no event to wait for
     raise Timeout(f"{session.node} did not {expected_action} within {within:g} s ({last_error})", clock.now() - start_s)
 
 

@@ -11,6 +11,7 @@ from itertools import pairwise
 
 from fenceline.core.clock import SECOND
 from fenceline.judge.check_results import Tally
+from fenceline.judge.ended_faults import judge_ended_faults
 from fenceline.judge.invariants.clean_stop import ignored_commands
 from fenceline.judge.invariants.healthy_cluster import healthy_cluster_fences_nobody
 from fenceline.judge.registry import INVARIANTS, all_invariants
@@ -57,7 +58,7 @@ def check_evidence(history: History) -> CheckResult:
 
     The harness did not fail, the cluster became ready, and the scenario is about a service that clients probe. Every
     fault took effect (in a chaos episode, at least one did), and the topology's boot commands (``rc_local``) succeeded.
-    The clients probed without a long pause, and every member's agent reported.
+    The clients probed without a long pause, and every member's agent reported. No healing ended another fault.
     """
     tally, is_fencing_loop = Tally("evidence"), _is_in_fencing_loop(history)
     for event in history.malformed:
@@ -82,6 +83,7 @@ def check_evidence(history: History) -> CheckResult:
         tally.add(Verdict.INVALID, history.start_ns, "the cluster was never ready")
     for judge in (_judge_subject, _judge_faults, _judge_chaos, _judge_declarations, _judge_clients, _judge_guests):
         judge(history, tally)
+    judge_ended_faults(history, tally)
     replies = len(history.of(Request, kind=DIRECT))
     return tally.result(f"{len(history.events)} events, including {replies} replies to clients")
 

@@ -276,7 +276,7 @@ class Supervisor:
                 names = ", ".join(f"{candidate.id} ({candidate.fault.name})" for candidate in active) or "none"
                 raise ClusterError(f"no fault {fault} is active; active faults: {names}")
             problems = []
-            for candidate in chosen:
+            for candidate in self._cluster.faults.in_healing_order(chosen):
                 try:
                     self._cluster.faults.heal(candidate)
                 except FencelineError as error:

@@ -230,6 +230,10 @@ class PoweredOff(Power):
     why: str = ""
 
 
+#: The values of ``PoweredOff.why`` after a fault that stops a machine.
+FAULT_STOPS = ("power_off", "reset", "panic", "poweroff")
+
+
 @event_type("power.paused")
 class Paused(Power):
     """The machine's CPUs stopped."""
@@ -866,6 +870,13 @@ class FaultHealed(FaultStage):
 @event_type("fault.unhealed")
 class FaultUnhealed(FaultStage):
     """The fault could not be healed."""
+
+
+@event_type("restored", source="fault")
+class Restored(NodeEvent):
+    """A step restores ``part``, the node's power or one of its units, without healing a fault."""
+
+    part: str = ""
 
 
 @event_type("anchor", source="fault")

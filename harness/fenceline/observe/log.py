@@ -14,6 +14,7 @@ from typing import Any, Protocol
 
 from fenceline.core.clock import HOST_CLOCK, Clock
 from fenceline.core.errors import Timeout
+from fenceline.core.interrupts import waiting
 from fenceline.core.masking import mask_value
 from fenceline.core.wait import Deadline
 from fenceline.model.event import NOW, E, Event, HarnessFailure, LoggedLine
@@ -198,7 +199,8 @@ class EventLog:
                     if remaining_s <= 0:
                         waited = deadline.elapsed_s
                         raise Timeout(f"waited {waited:.1f} s for {what}; it did not happen", waited)
-                    self.clock.wait(self._changed, remaining_s)
+                    with waiting():
+                        self.clock.wait(self._changed, remaining_s)
                 new_events = self._events[checked_count:] if segment == self._segment else []
                 checked_count += len(new_events)
             for event in new_events:

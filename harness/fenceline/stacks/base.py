@@ -112,9 +112,6 @@ class Stack(Protocol):
     def standby(self, node: str, on: bool) -> None:
         """Put ``node`` into standby, or take it out."""
 
-    def start_daemon(self, node: str, daemon: str) -> None:
-        """Start one of ``daemons`` on ``node`` unless it is already running."""
-
     def cleanup(self) -> None:
         """Clear the recorded failures, so that the next scenario sees only its own."""
 
@@ -152,6 +149,13 @@ class RunsCorosync(Protocol):
     """The ability ``corosync.conf``: return the text of that file, with ``changes`` by path, such as totem.token."""
 
     def corosync_conf(self, changes: Mapping[str, str]) -> str: ...
+
+
+class StartsApplications(Protocol):
+    """A stack that only moves addresses, so that it does not restart an application."""
+
+    def start_daemon(self, node: str, daemon: str) -> None:
+        """Start the application ``daemon`` on ``node`` unless it is already running."""
 
 
 @runtime_checkable

@@ -138,10 +138,6 @@ class ReplicatingStack(SessionStack):
         """Return whether the target of the last switchover is the primary."""
         return self._moved is not None and self.state().coordinator == self._moved
 
-    def start_daemon(self, node: str, daemon: str) -> None:
-        """Start the units of the cluster software that are not running."""
-        self._sessions[node].run(["systemctl", "start", "--no-block", *self.topology.stack.base_units], within=60)
-
     def cleanup(self) -> None:
         """Do nothing: there is no record of failures."""
 

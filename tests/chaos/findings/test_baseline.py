@@ -356,6 +356,12 @@ def test_the_shipped_entries_that_name_a_kind_accept_their_evidence(run):
 
 
 @pytest.mark.integration
-@pytest.mark.parametrize("run", ["haproxy-keepalived-chaos-everything-cd09ce", "services-3-chaos-everything-b69777"])
-def test_the_shipped_baseline_rejects_what_a_setting_has_fixed(run):
-    assert findings.summarize([runs.RUNS / "cases" / f"{run}.json.xz"]).status == 1
+@pytest.mark.parametrize(
+    ("run", "status"),
+    [
+        ("haproxy-keepalived-chaos-everything-cd09ce", 1),
+        ("services-3-chaos-everything-b69777", 3),  # BROKEN, because a healing in it ended a power cut
+    ],
+)
+def test_the_shipped_baseline_rejects_what_a_setting_has_fixed(run, status):
+    assert findings.summarize([runs.RUNS / "cases" / f"{run}.json.xz"]).status == status

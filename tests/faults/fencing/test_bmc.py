@@ -8,13 +8,14 @@ import pytest
 
 from fenceline.core.clock import HostClock
 from fenceline.core.errors import FaultError
-from fenceline.faults import make_fault
+from fenceline.faults import ActiveFault, FaultControl, make_fault
 from fenceline.faults.fencing import bmc
 from fenceline.fencing.bmc import BmcMode
 from fenceline.fencing.client import query_bmc
 from fenceline.machines.protocol import Power
 from fenceline.model.impact import Impact
 from fenceline.model.load import load_topology
+from tests.faults.faults_helpers import heal
 from tests.fencing.conftest import bench, shared_bench  # noqa: F401 - fixtures
 
 FAULTS = [
@@ -59,7 +60,7 @@ def cluster(bench, monkeypatch):
         machine=bench.machines.__getitem__,
         is_running=is_running,
         power_on=power_on,
-        faults=SimpleNamespace(keeping_off=lambda node: None),
+        faults=SimpleNamespace(state=SimpleNamespace(keeping_down=lambda node: None)),
         boot_deadline=2.0,
     )
 
@@ -70,9 +71,10 @@ def test_injected_and_healed(cluster, name, parameters, mode):
     fault.inject(cluster)
     assert cluster.bmcs.mode("rs-01") == mode
     assert fault.confirm(cluster, 0)
-    fault.heal(cluster)
-    fault.heal(cluster)
+    heal(cluster, fault)
+    heal(cluster, fault)
     assert cluster.bmcs.mode("rs-01") == BmcMode.NORMAL
+    cluster.is_running("rs-01")  # its agent ticks
     assert fault.confirm_healed(cluster)["lamp"] == "rs-01"
 
 
@@ -128,15 +130,6 @@ def test_device_that_stays_faulty_is_not_healed(cluster):
         make_fault("fence-device-password", node="rs-01").confirm_healed(cluster)
 
 
-def test_one_fault_per_device(cluster):
-    make_fault("fence-device-lies", node="rs-01").inject(cluster)
-    second = make_fault("fence-device-password", node="rs-01")
-    with pytest.raises(FaultError, match="has a fault already: lies"):
-        second.inject(cluster)
-    second.heal(cluster)
-    assert cluster.bmcs.mode("rs-01") == BmcMode.LIES  # healing a refused fault does not heal the other one
-
-
 def test_identify_does_not_change_a_false_power_state(cluster, bench):
     make_fault("fence-device-lies", node="rs-01").inject(cluster)
     assert bench.power("rs-01", "off")[0] == 0
@@ -150,7 +143,7 @@ def test_healing_the_wiring_switches_the_wrong_victim_on_again(cluster, bench):
     fault.inject(cluster)
     assert bench.power("rs-01", "off")[0] == 0
     assert bench.machines["rs-02"].state is Power.OFF
-    fault.heal(cluster)
+    heal(cluster, fault)
     assert bench.machines["rs-02"].state is Power.ON
     assert fault.confirm_healed(cluster)["lamp"] == "rs-01"
 
@@ -175,7 +168,7 @@ def test_healing_leaves_off_switches_the_node_on(cluster, bench):
     fault.inject(cluster)
     assert bench.power("rs-01", "cycle")[0] == 0
     assert bench.machines["rs-01"].state is Power.OFF
-    fault.heal(cluster)
+    heal(cluster, fault)
     assert bench.machines["rs-01"].state is Power.ON
     cluster.is_running("rs-01")  # its agent ticks
     assert fault.confirm_healed(cluster)["lamp"] == "rs-01"
@@ -189,8 +182,9 @@ def test_a_device_is_repaired_although_another_fault_keeps_the_node_off(cluster,
     fault = make_fault(name, **parameters)
     fault.inject(cluster)
     bench.machines["rs-01"].power_off()
-    cluster.faults.keeping_off = lambda node: node == "rs-01"
-    fault.heal(cluster)
+    cluster.faults = FaultControl(cluster)
+    cluster.faults.active.append(ActiveFault(1, make_fault("power-off", node="rs-01"), 0, cluster.clock.now_ns()))
+    assert not cluster.faults._undo(ActiveFault(2, fault, 0, 0))
     assert fault.confirm_healed(cluster)["lamp"] == fault.node
     assert bench.machines["rs-01"].state is Power.OFF
 

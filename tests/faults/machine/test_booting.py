@@ -128,7 +128,8 @@ def test_healing_leaves_a_rebooted_node_alone(tmp_path, monkeypatch, topology, n
 def test_healing_lets_a_rebooted_node_finish_its_setup_first(cluster, monkeypatch, name, parameters):
     fault = make_fault(name, **parameters)
     inject_and_reboot(cluster, monkeypatch, fault, "rs-01")
-    fault.heal(cluster)
+    monkeypatch.setattr(type(fault), "confirm_healed", lambda *_: {})
+    assert cluster.faults.heal_all() == []
     assert "list-jobs" in cluster.sessions["rs-01"].commands[0]
 
 
@@ -141,6 +142,7 @@ def test_a_node_that_dies_during_the_undo_command_is_switched_on(cluster, monkey
         cluster.machines["rs-01"].power_off("fence")
 
     def lose_connection(command):
+        cluster.sessions["rs-01"].answer = lambda command: 0
         Task(cluster.clock, report_later, "the driver")
         raise CommandFailed("rs-01: the command gave -1", "", -1)
 

@@ -10,7 +10,7 @@ from fenceline.core.errors import FaultError, MachineError
 from fenceline.faults import make_fault
 from fenceline.faults.background import worker_of
 from fenceline.machines.protocol import Power
-from tests.faults.faults_helpers import NODE, inject, ticking
+from tests.faults.faults_helpers import NODE, heal, inject, ticking
 from tests.faults.machine.restart_helpers import booting
 
 
@@ -70,7 +70,7 @@ def test_power_cut_does_not_confirm_a_reset(resettable):
 def test_clean_shutdown_ends_with_power_off(obeying_cluster):
     fault, since = inject(obeying_cluster, "shutdown", node=NODE)
     assert "off_after_s" in fault.confirm(obeying_cluster, since)
-    fault.heal(obeying_cluster)
+    heal(obeying_cluster, fault)
     assert obeying_cluster.machines[NODE].power() is Power.ON
 
 
@@ -111,7 +111,7 @@ def test_slow_boot_delays_every_boot(resettable):
         resettable.machines[NODE].power_off("fence")
         resettable.machines[NODE].start()  # by its BMC
         paused(resettable)
-        fault.heal(resettable)
+        heal(resettable, fault)
     assert worker_of(resettable, fault) is None and resettable.machines[NODE].power() is Power.ON
 
 
@@ -131,7 +131,7 @@ def test_fast_boot_does_not_confirm_a_slow_boot(resettable):
 def test_early_heal_lets_the_node_boot_at_once(resettable):
     fault, _ = inject(resettable, "slow-boot", node=NODE, seconds=600)
     paused(resettable)
-    fault.heal(resettable)
+    heal(resettable, fault)
     assert resettable.machines[NODE].power() is Power.ON
 
 
@@ -141,7 +141,7 @@ def test_several_nodes_lose_power_at_once_or_in_sequence(cluster):
         seen = fault.confirm(cluster, since)
         assert seen["silent"] == ["rs-01", "rs-02"]
         assert seen["from_first_to_last_s"] == pytest.approx(interval, abs=0.01)
-        fault.heal(cluster)
+        heal(cluster, fault)
         with ticking(cluster), ticking(cluster, "rs-02"):
             assert set(fault.confirm_healed(cluster)["waited_s"]) == {"rs-01", "rs-02"}
 
@@ -162,17 +162,9 @@ def test_unknown_node_prevents_all_power_cuts(cluster):
 
 def test_not_healed_if_one_of_several_nodes_does_not_return(cluster):
     fault, _ = inject(cluster, "power-off-several", nodes="rs-01,rs-02")
-    fault.heal(cluster)
+    heal(cluster, fault)
     with ticking(cluster), pytest.raises(FaultError, match="a tick of rs-02's agent"):
         fault.confirm_healed(cluster)
-
-
-@pytest.mark.parametrize("name", ["clock-drift", "dns-gone", "start-interrupted", "hang", "stun", "power-off"])
-def test_healing_leaves_a_node_off_while_another_fault_cuts_its_power(cluster, name):
-    cluster.faults.inject(make_fault("power-off-several", nodes="rs-01"))
-    with pytest.raises(FaultError, match=r"fault 1 \(power-off-several\) keeps rs-01 off: heal it first"):
-        make_fault(name, node="rs-01").heal(cluster)
-    assert cluster.machine("rs-01").power() is Power.OFF
 
 
 def test_a_restart_before_its_turn_does_not_release_a_node_from_a_power_cut(cluster, monkeypatch):
@@ -184,7 +176,7 @@ def test_a_restart_before_its_turn_does_not_release_a_node_from_a_power_cut(clus
     fault = make_fault("power-off-several", nodes="rs-01")
     monkeypatch.setattr(type(fault), "inject", inject)
     active = cluster.faults.inject(fault)
-    assert cluster.faults.keeping_off("rs-01") is active
+    assert cluster.faults.state.keeping_down("rs-01") is active
     cluster.machine("rs-01").start()
     cluster.machine("rs-01").power_off()
-    assert cluster.faults.keeping_off("rs-01") is None
+    assert cluster.faults.state.keeping_down("rs-01") is None

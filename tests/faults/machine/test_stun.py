@@ -14,7 +14,7 @@ from fenceline.machines.protocol import Power
 from fenceline.model.impact import Impact
 from fenceline.observe.log import EventLog
 from tests.clocks import FakeClock
-from tests.faults.faults_helpers import NODE, inject, ticking
+from tests.faults.faults_helpers import NODE, heal, inject, ticking
 
 
 def wait_for(cluster, kind, since):
@@ -42,7 +42,7 @@ def test_unconfirmed_while_the_agent_ticks(cluster, name, parameters):
         fault, since = inject(cluster, name, node=NODE, **parameters)
         with pytest.raises(FaultError, match="not confirmed: rs-01's agent"):
             fault.confirm(cluster, since)
-        fault.heal(cluster)
+        heal(cluster, fault)
 
 
 def test_unconfirmed_without_a_pause_event(cluster):
@@ -50,7 +50,7 @@ def test_unconfirmed_without_a_pause_event(cluster):
     fault, since = inject(cluster, "stun", node=NODE)
     with pytest.raises(FaultError, match="not confirmed: waited .* for rs-01 to be paused"):
         fault.confirm(cluster, since)
-    fault.heal(cluster)
+    heal(cluster, fault)
 
 
 def test_repeated_stun(cluster):
@@ -68,7 +68,7 @@ def test_repeated_stun(cluster):
 def test_healing_switches_on_a_node_fenced_while_paused(cluster, name):
     fault, _ = inject(cluster, name, node=NODE, seconds=30)
     cluster.machines[NODE].power_off("fence")
-    fault.heal(cluster)
+    heal(cluster, fault)
     assert cluster.machines[NODE].calls[-1] == "start"
     with pytest.raises(FaultError, match="a tick of rs-01's agent"):
         fault.confirm_healed(cluster)
@@ -76,8 +76,8 @@ def test_healing_switches_on_a_node_fenced_while_paused(cluster, name):
 
 def test_early_heal_resumes_at_once(cluster):
     fault, since = inject(cluster, "stun", node=NODE, seconds=600)
-    fault.heal(cluster)
-    fault.heal(cluster)
+    heal(cluster, fault)
+    heal(cluster, fault)
     assert cluster.machines[NODE].power() is Power.ON
     assert (wait_for(cluster, "power.resumed", since).t_ns - since) / 1e9 < 5
 

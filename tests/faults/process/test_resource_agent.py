@@ -18,7 +18,7 @@ from fenceline.machines.protocol import Power
 from fenceline.model.impact import Impact
 from fenceline.model.load import load_topology
 from tests.clocks import WAIT_TIMEOUT_S, eventually
-from tests.faults.faults_helpers import NODE, inject, ticking
+from tests.faults.faults_helpers import NODE, heal, inject, ticking
 
 FAILS = ("agent-fails", {"service": "web"})
 SLOW = ("agent-slow", {"service": "web", "seconds": 10})
@@ -223,7 +223,7 @@ def test_healing_kills_the_holder(cluster):
         fault.confirm_healed(cluster)
     cluster.sessions[NODE].answer = lambda command: 0
     with ticking(cluster):
-        fault.heal(cluster)
+        heal(cluster, fault)
         assert fault.confirm_healed(cluster)["process"] == "gone"
     assert any("kill -KILL" in str(command) for command in cluster.sessions[NODE].commands)
 
@@ -311,7 +311,7 @@ def test_component_that_keeps_running_is_unconfirmed(cluster):
         fault.confirm(cluster, since)
     cluster.machines[NODE].power_off("fence")
     assert fault.confirm(cluster, since) == {"node": "was fenced for it"}
-    fault.heal(cluster)
+    heal(cluster, fault)
     assert cluster.machines[NODE].power() is Power.ON
 
 

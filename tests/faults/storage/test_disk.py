@@ -121,14 +121,6 @@ def test_cache_that_is_still_active_is_not_healed(cluster, disk):
         make_fault("write-cache-lies", lun="www").confirm_healed(cluster)
 
 
-@pytest.mark.parametrize("table", [CACHED, FLAKY])
-@pytest.mark.parametrize("name", ["disk-errors", "disk-delay", "write-cache-lies"])
-def test_disk_has_one_fault_at_a_time(cluster, disk, name, table):
-    disk.table = table
-    with pytest.raises(FaultError, match="already has a fault .*: heal it first"):
-        make_fault(name, lun="www").inject(cluster)
-
-
 @pytest.mark.parametrize(
     ("name", "parameters", "part"),
     [
@@ -149,10 +141,14 @@ def test_table_is_swapped_and_restored(cluster, disk, name, parameters, part):
         assert_shell(script)
 
 
-def test_storage_host_that_is_off_needs_no_healing(cluster, disk):
-    cluster.machines["san-01"].state = Power.OFF
-    make_fault("write-cache-lies", lun="www").heal(cluster)
-    assert disk.scripts == []
+def test_storage_host_that_is_off_needs_no_healing(cluster, disk, monkeypatch):
+    cache, cut = make_fault("write-cache-lies", lun="www"), make_fault("power-off", node="san-01")
+    for fault in (cache, cut):
+        monkeypatch.setattr(type(fault), "confirm", lambda *_: {})
+        cluster.faults.inject(fault)
+    disk.scripts.clear()
+    cluster.faults.heal(cluster.faults.active[0])
+    assert disk.scripts == [] and cluster.machines["san-01"].state is Power.OFF
 
 
 def test_cache_larger_than_memory_is_refused(cluster, disk):

@@ -11,8 +11,9 @@ from fenceline.attach.agent import LEASE_S, VOLATILE_FOLDER
 from fenceline.attach.backend.effect import NodeEffect, key_of
 from fenceline.attach.machine import AttachedMachine
 from fenceline.core.errors import FaultError
+from fenceline.faults.boot import wait_until_booted
 from fenceline.faults.cluster_handle import ClusterHandle, Effect
-from fenceline.faults.node import prepare_for_heal, wait_until_reachable
+from fenceline.faults.node import wait_until_reachable
 from fenceline.faults.provisioned.loads import RT_LIMIT
 
 #: An overload starves the agent too. It must end well within the lease.
@@ -42,8 +43,8 @@ class _Load(NodeEffect):
         self.machine.session.run(f"setsid bash -c {shlex.quote(script)} </dev/null >/dev/null 2>&1 &")
 
     def heal(self, cluster: ClusterHandle) -> None:
-        if prepare_for_heal(cluster, self.machine.name, self.seconds):
-            self.machine.agent.undo(key_of(self))
+        wait_until_booted(cluster, self.machine.name, self.seconds)
+        self.machine.agent.undo(key_of(self))
 
     def confirm_healed(self, cluster: ClusterHandle) -> dict[str, Any]:
         wait_until_reachable(cluster, self.machine.name)

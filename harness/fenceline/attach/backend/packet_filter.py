@@ -5,7 +5,7 @@ from __future__ import annotations
 import contextlib
 import itertools
 from collections import defaultdict
-from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
+from collections.abc import Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass, replace
 from typing import Any, Literal
 
@@ -176,7 +176,7 @@ class NodeFilter:
             if sender != receiver and interface.device in dedicated_devices(self.settings, receiver, networks)
         ]
 
-    def cables(self, table: str, node: str, networks: Sequence[str], stays_cut: Callable[[str], bool]) -> _Cables:
+    def cables(self, table: str, node: str, networks: Sequence[str]) -> _Cables:
         rules = {node: self._rules(node, networks, map(Rule, _DIRECTIONS))}
         # The node pings, because another one would get no answer to its ARP request, and so never reach the rules.
         probed = self._probed(networks, ((node, other) for other in self.nodes))

@@ -10,8 +10,8 @@ from fenceline.attach.backend.effect import key_of
 from fenceline.attach.backend.packet_filter import dedicated_devices
 from fenceline.attach.machine import AttachedMachine
 from fenceline.attach.settings import AttachSettings
+from fenceline.faults.boot import wait_until_booted
 from fenceline.faults.cluster_handle import ClusterHandle
-from fenceline.faults.node import prepare_for_heal
 from fenceline.machines.network.packets import Shaping
 
 
@@ -52,8 +52,8 @@ class NodeShaper:
         result.checked(node)
 
     def remove(self, cluster: ClusterHandle, node: str, network: str) -> None:
-        if prepare_for_heal(cluster, node):
-            queue = cluster.session(node).run(["tc", "qdisc", "show", "dev", self.device(cluster, node, network)])
-            if self.nodes[node].agent.holds(key_of(("netem", network))) and " fe:" not in queue.out:
-                self.nodes[node].report_lost_fault("queueing discipline")
-            self.nodes[node].agent.undo(key_of(("netem", network)))
+        wait_until_booted(cluster, node)
+        queue = cluster.session(node).run(["tc", "qdisc", "show", "dev", self.device(cluster, node, network)])
+        if self.nodes[node].agent.holds(key_of(("netem", network))) and " fe:" not in queue.out:
+            self.nodes[node].report_lost_fault("queueing discipline")
+        self.nodes[node].agent.undo(key_of(("netem", network)))

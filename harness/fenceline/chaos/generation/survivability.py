@@ -42,7 +42,7 @@ class Footprint:
     end_s: float
     recovered_s: float
     impacts: tuple[Impact, ...]
-    claims: frozenset[tuple[str, bool]] = frozenset()
+    claims: frozenset[tuple[object, bool]] = frozenset()
     is_admin: bool = False
 
     def overlaps(self, other: Footprint) -> bool:

@@ -11,7 +11,6 @@ from fenceline.daemons.nginx import config_path
 from fenceline.faults.admin.cluster_software import FAMILY  # noqa: F401 - its section in docs/reference/faults.md
 from fenceline.faults.base import OnNode, fault
 from fenceline.faults.claims import Claim
-from fenceline.faults.node import switch_on
 from fenceline.faults.parameters import Service
 from fenceline.faults.step_text import StepText
 from fenceline.model.impact import Impact
@@ -43,6 +42,9 @@ class ConfigurationCorrupted(OnNode):
     def claims(self, topology: Topology) -> frozenset[Claim]:
         return frozenset({Claim(f"the configuration of {self.service} on {self.node}")})
 
+    def healed_inside(self, topology: Topology) -> tuple[str, ...]:
+        return self.targets
+
     def _quoted_path(self, cluster: ClusterHandle) -> str:
         settings = cluster.topology.services.get(self.service)
         if settings is None or settings.daemon is None or settings.daemon.name != "nginx":
@@ -64,7 +66,6 @@ class ConfigurationCorrupted(OnNode):
         return {"nginx -t": result.err.strip()[:300]}
 
     def heal(self, cluster: ClusterHandle) -> None:
-        switch_on(cluster, self.node)
         cluster.session(self.node).wait(cluster.boot_deadline)
         file = self._quoted_path(cluster)
         cluster.session(self.node).run(

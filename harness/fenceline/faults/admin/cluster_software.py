@@ -13,8 +13,9 @@ from typing import TYPE_CHECKING, Annotated, Any, ClassVar
 
 from fenceline.core.errors import ClusterError, CommandIgnored, FaultError, MachineError
 from fenceline.faults.base import OnCluster, OnNode, fault
-from fenceline.faults.claims import Claim, guest_claim
-from fenceline.faults.node import lost_power_since, prepare_for_heal, start_component, switch_on, wait_until_booted
+from fenceline.faults.boot import wait_until_booted
+from fenceline.faults.claims import Claim, UnitOf, guest_claim, software_units
+from fenceline.faults.node import lost_power_since
 from fenceline.faults.parameters import Choice, Count, Nodes, Seconds, Text
 from fenceline.faults.step_text import StepText, all_members, single_node
 from fenceline.model import common_impacts
@@ -35,11 +36,15 @@ _PIDWAIT_S = 2.0  # longest time that one pidwait command blocks
 #: crm_mon would be the main load of a cluster whose node never joins.
 _POLL_BACKOFF = 0.05
 _CIB_DIRECTORY = "/var/lib/pacemaker/cib"
+#: Only one fault at a time may claim this on a node.
+SOFTWARE = "the cluster software"
 
 
 @dataclass(frozen=True)
 class _SoftwareFault:
     """Base class of faults that stop the cluster software on some nodes. Healing starts it."""
+
+    _starts_units: ClassVar[bool] = False  # while it is injected, so that no other fault can keep them stopped
 
     @property
     def targets(self) -> tuple[str, ...]:
@@ -49,7 +54,15 @@ class _SoftwareFault:
         return reduce(or_, (common_impacts.machine_left(topology, node) for node in self.targets))
 
     def claims(self, topology: Topology) -> frozenset[Claim]:
-        return frozenset(guest_claim("the cluster software", node) for node in self.targets or topology.cluster_nodes)
+        nodes = self.targets or topology.cluster_nodes
+        units = (Claim(unit, unit.node, shared=not self._starts_units) for unit in self._stopped_units(topology))
+        return frozenset({*(guest_claim(SOFTWARE, node) for node in nodes), *units})
+
+    def _stopped_units(self, topology: Topology) -> list[UnitOf]:
+        return [unit for node in self.targets for unit in software_units(topology, node)]
+
+    def restores(self, topology: Topology) -> list[UnitOf]:
+        return [unit for node in self.targets or topology.cluster_nodes for unit in software_units(topology, node)]
 
     def confirm(self, cluster: ClusterHandle, since_ns: int) -> dict[str, Any]:
         wait_stopped(cluster, self.targets, since_ns)
@@ -57,7 +70,7 @@ class _SoftwareFault:
         return {"stopped": list(self.targets)} | ({"fenced_for_it": fenced} if fenced else {})
 
     def heal(self, cluster: ClusterHandle) -> None:
-        start_software(cluster, self.targets)
+        """Do nothing: the units are restored with the claims."""
 
     def undo_scripts(self, cluster: ClusterHandle, stack: AttachedStack) -> dict[str, str]:
         return dict.fromkeys(self.targets or cluster.topology.cluster_nodes, stack.start_script() or "")
@@ -66,32 +79,21 @@ class _SoftwareFault:
         return {"joined_after_s": wait_joined(cluster, self.targets)}
 
 
-def _software_of(topology: Topology, node: str) -> tuple[Sequence[str], str]:
-    """Return (units, process) of a node's cluster software.
-
-    The systemd units are in start order. ``process`` is a ``pgrep -x`` pattern for the main process of the last unit.
-    """
+def _main_daemon(topology: Topology, node: str) -> str:
+    """Return a ``pgrep -x`` pattern for the main process of the last unit of a node's cluster software."""
     stack = topology.stack
     if node in topology.nodes_with("remote"):
-        return stack.remote_units, "|".join(stack.known_daemons[name] for name in sorted(stack.remote_daemons))
-    return stack.units(topology), stack.first_process
+        return "|".join(stack.known_daemons[name] for name in sorted(stack.remote_daemons))
+    return stack.first_process
 
 
 def _systemctl(cluster: ClusterHandle, nodes: Sequence[str], action: str) -> None:
     """Start or stop (``action``) the cluster software on several nodes, without waiting for the result."""
     for node in nodes:
-        units, _ = _software_of(cluster.topology, node)
+        units = [unit.name for unit in software_units(cluster.topology, node)]
         cluster.session(node).run(
             ["systemctl", "--no-block", action, *(units if action == "start" else reversed(units))], within=20
         )
-
-
-def start_software(cluster: ClusterHandle, nodes: Sequence[str]) -> None:
-    """Start the cluster software on several nodes at once. Switch on nodes that are off."""
-    for node in nodes:
-        switch_on(cluster, node)
-        wait_until_booted(cluster, node)
-    _systemctl(cluster, nodes, "start")
 
 
 def _have_processes_ended(cluster: ClusterHandle, node: str, processes: str, since_ns: int) -> bool:
@@ -245,7 +247,18 @@ class ComponentStop(OnNode, _SoftwareFault):
         StepText("<component:corosync|pacemaker> is started again on <node>"),
     )
     needs: ClassVar[tuple[str, ...]] = ("component {component}",)
-    heal_untracked = staticmethod(start_component)
+
+    @staticmethod
+    def heal_untracked(cluster: ClusterHandle, node: str, component: str) -> bool:
+        """Start a component that something else has stopped, with those that it requires, if the node is running."""
+        units = software_units(cluster.topology, node)
+        can_start = UnitOf(node, component) in units and cluster.is_running(node)
+        if can_start:
+            cluster.faults.state.release(units[: units.index(UnitOf(node, component)) + 1])
+        return can_start
+
+    def _stopped_units(self, topology: Topology) -> list[UnitOf]:
+        return [UnitOf(self.node, self.component)]
 
     def _check_component(self, cluster: ClusterHandle) -> None:
         known = components(cluster.topology)
@@ -291,14 +304,12 @@ class ComponentStop(OnNode, _SoftwareFault):
         return {"component": "gone"} if cluster.is_running(self.node) else {"node": "was fenced for it"}
 
     def heal(self, cluster: ClusterHandle) -> None:
-        if prepare_for_heal(cluster, self.node):
-            if self.how == "kill":
-                cluster.session(self.node).run(
-                    f"systemctl unmask --runtime --quiet {self.component}.service; "
-                    f"systemctl reset-failed {self.component}.service || :",
-                    within=20,
-                )
-            start_software(cluster, self.targets)
+        if self.how == "kill":
+            wait_until_booted(cluster, self.node)
+            unit = f"{self.component}.service"
+            cluster.session(self.node).run(
+                f"systemctl unmask --runtime --quiet {unit}; systemctl reset-failed {unit} || :", within=20
+            )
 
     def undo_scripts(self, cluster: ClusterHandle, stack: AttachedStack) -> dict[str, str]:
         unit = f"{self.component}.service"
@@ -326,6 +337,7 @@ class StartInterrupted(OnNode, _SoftwareFault):
 
     after: Annotated[float, Seconds(0, 60), "time from the main daemon's start to the stop"] = 0.5
     name: ClassVar[str] = "start-interrupted"
+    _starts_units: ClassVar[bool] = True
     inject_steps: ClassVar[tuple[StepText, ...]] = (
         StepText("the start of the cluster software of <node> is interrupted after <after>"),
     )
@@ -335,7 +347,8 @@ class StartInterrupted(OnNode, _SoftwareFault):
         since_ns = cluster.clock.now_ns()
         _systemctl(cluster, self.targets, "stop")
         wait_stopped(cluster, self.targets)
-        units, main_daemon = _software_of(cluster.topology, self.node)
+        units = [unit.name for unit in software_units(cluster.topology, self.node)]
+        main_daemon = _main_daemon(cluster.topology, self.node)
         is_running_command = f"pgrep -x {shlex.quote(main_daemon)} >/dev/null"
         cluster.session(self.node).run(
             f"systemctl --no-block start {' '.join(units)}; "
@@ -407,6 +420,7 @@ class NearQuorum(OnCluster, _SoftwareFault):
     seed: Annotated[int, Count(), "seed for the choice of nodes"] = 1
     rounds: Annotated[int, Count(1, 50, "rounds")] = 4
     name: ClassVar[str] = "near-quorum"
+    _starts_units: ClassVar[bool] = True
     # "?" introduces a requirement on the topology.
     samples: ClassVar[tuple[str, ...]] = ("seed=1 ?three votes",)
     inject_steps: ClassVar[tuple[StepText, ...]] = (
@@ -434,6 +448,10 @@ class NearQuorum(OnCluster, _SoftwareFault):
             rounds.append(tuple(sorted(up)))
         return rounds
 
+    def _stopped_units(self, topology: Topology) -> list[UnitOf]:
+        running = self.plan(topology.cluster_nodes)[-1]
+        return [unit for unit in self.restores(topology) if unit.node not in running]
+
     def impact(self, topology: Topology) -> Impact:
         # Every node that is stopped in some round has left. Quorum is lost in between by design.
         nodes = topology.cluster_nodes
@@ -453,10 +471,10 @@ class NearQuorum(OnCluster, _SoftwareFault):
         up = set(cluster.topology.cluster_nodes)
         for chosen in self.plan(cluster.topology.cluster_nodes):
             stopped, started = sorted(up - set(chosen)), sorted(set(chosen) - up)
-            if stopped:
-                _systemctl(cluster, stopped, "stop")
-            if started:
-                start_software(cluster, started)
+            _systemctl(cluster, stopped, "stop")
+            for node in started:
+                wait_until_booted(cluster, node)
+            _systemctl(cluster, started, "start")
             wait_stopped(cluster, stopped)
             self._wait_for_membership(cluster, chosen)
             up = set(chosen)
@@ -484,9 +502,6 @@ class NearQuorum(OnCluster, _SoftwareFault):
 
     def confirm(self, cluster: ClusterHandle, since_ns: int) -> dict[str, Any]:
         return {"ran": [list(chosen) for chosen in self.plan(cluster.topology.cluster_nodes)]}
-
-    def heal(self, cluster: ClusterHandle) -> None:
-        start_software(cluster, cluster.topology.cluster_nodes)
 
     def confirm_healed(self, cluster: ClusterHandle) -> dict[str, Any]:
         return {"joined_after_s": wait_joined(cluster, cluster.topology.cluster_nodes)}

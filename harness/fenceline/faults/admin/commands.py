@@ -11,8 +11,9 @@ from dataclasses import dataclass
 from typing import TYPE_CHECKING, Annotated, Any, ClassVar
 
 from fenceline.core.errors import CommandIgnored, FaultError
+from fenceline.faults.admin.cluster_software import SOFTWARE
 from fenceline.faults.base import OnCluster, OnNode, fault, wait_for_reaction
-from fenceline.faults.claims import Claim, OneShot
+from fenceline.faults.claims import Claim, OneShot, software_units
 from fenceline.faults.parameters import SERVICE, NameList, Node, Service, Text
 from fenceline.faults.step_text import StepContext, StepText
 from fenceline.model import common_impacts
@@ -83,7 +84,14 @@ class Move:
 
     def claims(self, topology: Topology) -> frozenset[Claim]:
         # A second move replaces the first. Healing the last one removes the constraint.
-        return frozenset({Claim(f"the constraints of {self.service}", shared=type(self) is Move)})
+        claims = {Claim(f"the constraints of {self.service}", shared=type(self) is Move)}
+        if topology.stack.moves_addresses_only and topology.stack.runs_own_configuration:
+            # Such a stack moves a service by starting its software on the target, and stopping it elsewhere.
+            for node in topology.cluster_nodes:
+                claims.add(Claim(f"{SOFTWARE} of {node}", shared=True))
+                stopped = software_units(topology, node) if node != self.node else []
+                claims.update(Claim(unit, node, shared=True) for unit in stopped)
+        return frozenset(claims)
 
     def inject(self, cluster: ClusterHandle) -> None:
         try:
@@ -215,7 +223,11 @@ class Standby(OnNode):
     heal_steps: ClassVar[tuple[StepText, ...]] = (StepText("<node> is taken out of standby"),)
 
     def claims(self, topology: Topology) -> frozenset[Claim]:
-        return frozenset({Claim(f"the standby of {self.node}")})
+        # Without a shared configuration, a standby and its end are moves of the services.
+        moved = () if "configuration" in topology.stack.abilities else topology.services
+        return frozenset(
+            {Claim(f"the standby of {self.node}"), *(Claim(f"the constraints of {name}") for name in moved)}
+        )
 
     def impact(self, topology: Topology) -> Impact:
         return common_impacts.node_evacuated(topology, self.node)

@@ -8,10 +8,8 @@ from functools import partial
 from typing import TYPE_CHECKING, Annotated, Any, ClassVar, cast
 
 from fenceline.core.errors import FaultError
-from fenceline.faults.admin.cluster_software import start_software
 from fenceline.faults.base import OnCluster, fault
-from fenceline.faults.claims import Claim
-from fenceline.faults.node import switch_on
+from fenceline.faults.claims import Claim, UnitOf, software_units
 from fenceline.faults.parameters import NODE, NameList, Text
 from fenceline.faults.step_text import StepContext, StepText
 from fenceline.model.impact import Impact
@@ -64,7 +62,11 @@ class CorosyncReload(OnCluster):
         return corosync_setting_problem(self.key, self.value)
 
     def claims(self, topology: Topology) -> frozenset[Claim]:
-        return frozenset({Claim("the file corosync.conf")})
+        # A reload also resets the expected votes.
+        return frozenset({Claim("the file corosync.conf"), Claim("the expected votes")})
+
+    def restores(self, topology: Topology) -> list[UnitOf]:
+        return [unit for node in self.missed_by for unit in software_units(topology, node)]
 
     def impact(self, topology: Topology) -> Impact:
         """Return the impact. A member with an older config_version exits, and longer timeouts delay a failover."""
@@ -78,11 +80,12 @@ class CorosyncReload(OnCluster):
             return Impact(reaction_s=round(max(0.0, notice_s - topology.stack.notice_s), 3))
         return Impact()
 
-    def _members(self, topology: Topology) -> list[str]:
+    def healed_inside(self, topology: Topology) -> list[str]:
+        """Return the members that get the new file."""
         return [node for node in topology.cluster_nodes if node not in self.missed_by]
 
     def _reload(self, cluster: ClusterHandle, text: str) -> None:
-        members = self._members(cluster.topology)
+        members = self.healed_inside(cluster.topology)
         for node in members:
             cluster.session(node).run(f"cat > {_CONF} && sync {_CONF}", within=20, text=text)
         # One member's request makes all reload their files.
@@ -110,21 +113,19 @@ class CorosyncReload(OnCluster):
         )
 
     def confirm(self, cluster: ClusterHandle, since_ns: int) -> dict[str, Any]:
-        for node in self._members(cluster.topology):
+        for node in self.healed_inside(cluster.topology):
             what = f"Corosync on {node} to use the new {self.key}, which it may not allow at run time"
             cluster.poll(partial(self._is_in_use, cluster, node), _RELOAD_TIMEOUT_S, what, FaultError)
         return {self.key: self.value}
 
     def heal(self, cluster: ClusterHandle) -> None:
-        for node in self._members(cluster.topology):
-            switch_on(cluster, node)
+        for node in self.healed_inside(cluster.topology):
             cluster.session(node).wait(cluster.boot_deadline)
         self._reload(cluster, _corosync_conf(cluster, {}))
-        start_software(cluster, [node for node in self.missed_by if cluster.is_running(node)])
 
     def confirm_healed(self, cluster: ClusterHandle) -> dict[str, Any]:
         original = _corosync_conf(cluster, {}).strip()
-        for node in self._members(cluster.topology):
+        for node in self.healed_inside(cluster.topology):
             if cluster.session(node).run(["cat", _CONF], within=20).out.strip() != original:
                 raise FaultError(f"{node} still has the changed {_CONF}")
         return {"file": "restored"}

@@ -9,8 +9,7 @@ from typing import TYPE_CHECKING, Any, ClassVar, cast
 
 from fenceline.core.errors import FaultError, FencelineError
 from fenceline.faults.base import OnCluster, fault
-from fenceline.faults.claims import Claim, guest_claim
-from fenceline.faults.node import is_up_after_boot
+from fenceline.faults.claims import Claim, UnitOf, guest_claim
 from fenceline.faults.step_text import StepText
 from fenceline.model.impact import Impact
 from fenceline.stacks.base import PausesFailover
@@ -85,7 +84,12 @@ class EtcdLost(OnCluster):
     heal_steps: ClassVar[tuple[StepText, ...]] = (StepText("etcd is back"),)
 
     def claims(self, topology: Topology) -> frozenset[Claim]:
-        return frozenset(guest_claim("the daemon etcd", node) for node in topology.cluster_nodes)
+        nodes = topology.cluster_nodes
+        units = (Claim(UnitOf(node, "etcd"), node, shared=True) for node in nodes)
+        return frozenset({*units, *(guest_claim("the daemon etcd", node) for node in nodes)})
+
+    def healed_inside(self, topology: Topology) -> tuple[str, ...]:
+        return ()
 
     def impact(self, topology: Topology) -> Impact:
         """Return the impact. In failsafe mode the primary must go on, but no replica can replace it."""
@@ -107,9 +111,7 @@ class EtcdLost(OnCluster):
         return {"etcd": "unreachable", "after_s": round(waited, 3)}
 
     def heal(self, cluster: ClusterHandle) -> None:
-        for node in cluster.topology.cluster_nodes:
-            if is_up_after_boot(cluster, node):
-                cluster.session(node).run("systemctl start --no-block etcd.service", within=20)
+        """Do nothing: the units are restored with the claims."""
 
     def confirm_healed(self, cluster: ClusterHandle) -> dict[str, Any]:
         for node in filter(cluster.is_running, cluster.topology.cluster_nodes):

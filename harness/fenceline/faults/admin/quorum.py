@@ -8,9 +8,9 @@ from typing import TYPE_CHECKING, Annotated, Any, ClassVar
 
 from fenceline.core.errors import FaultError, FencelineError
 from fenceline.faults.base import OnCluster, fault, wait_for_reaction
+from fenceline.faults.boot import is_up_after_boot
 from fenceline.faults.claims import Claim
 from fenceline.faults.network.bridge_rule import BridgeRule
-from fenceline.faults.node import is_up_after_boot
 from fenceline.faults.parameters import Count, Pinged
 from fenceline.faults.process.hang import process_ages
 from fenceline.faults.step_text import StepText
@@ -144,6 +144,9 @@ class ExpectedVotes(OnCluster):
 
     def claims(self, topology: Topology) -> frozenset[Claim]:
         return frozenset({Claim("the expected votes")})
+
+    def incompatibility(self, topology: Topology) -> str | None:
+        return None if topology.stack.on_corosync else f"{topology.name} has no corosync that counts votes"
 
     def _set_votes(self, cluster: ClusterHandle, votes: int) -> None:
         members = _running_members(cluster)

@@ -7,9 +7,9 @@ from dataclasses import dataclass
 from typing import TYPE_CHECKING, Annotated, Any, ClassVar
 
 from fenceline.core.errors import FaultError
-from fenceline.faults.admin.cluster_software import start_software, wait_joined
+from fenceline.faults.admin.cluster_software import SOFTWARE, wait_joined
 from fenceline.faults.base import OnNode, fault
-from fenceline.faults.claims import Claim, guest_claim
+from fenceline.faults.claims import Claim, UnitOf, guest_claim, software_units
 from fenceline.faults.machine.restart import Shutdown
 from fenceline.faults.node import wait_for_boot
 from fenceline.faults.parameters import Text
@@ -41,6 +41,8 @@ class Upgrade(Shutdown):
     name: ClassVar[str] = "upgrade"
     inject_steps: ClassVar[tuple[StepText, ...]] = (StepText("<node> is upgraded"),)
     needs: ClassVar[tuple[str, ...]] = ("upgrade",)
+    restarts_machine: ClassVar[bool] = True
+    replaces_system: ClassVar[bool] = True
     # Excluded from chaos: a node can be upgraded only once, and healing does not undo it.
     chaos_samples: ClassVar[tuple[str, ...]] = ()
 
@@ -122,7 +124,10 @@ class PackageUpgrade(OnNode):
         )
 
     def claims(self, topology: Topology) -> frozenset[Claim]:
-        return frozenset({guest_claim("the cluster software", self.node)})
+        return frozenset({guest_claim(SOFTWARE, self.node, ends_with_power=True)})
+
+    def restores(self, topology: Topology) -> list[UnitOf]:
+        return software_units(topology, self.node)
 
     def _version(self, cluster: ClusterHandle) -> str:
         """Return dpkg's status and version of the package, such as "ii 3.1.7-1". "ii" means installed."""
@@ -144,7 +149,7 @@ class PackageUpgrade(OnNode):
         return {"installed": version.removeprefix("ii ").strip(), "joined_after_s": wait_joined(cluster, self.targets)}
 
     def heal(self, cluster: ClusterHandle) -> None:
-        start_software(cluster, self.targets)
+        """Do nothing: the upgrade stays."""
 
     def confirm_healed(self, cluster: ClusterHandle) -> dict[str, Any]:
         return {"joined_after_s": wait_joined(cluster, self.targets)}

@@ -12,8 +12,8 @@ from typing import TYPE_CHECKING, Annotated, Any, ClassVar
 
 from fenceline.core.errors import FaultError, Timeout
 from fenceline.faults.base import OnNode, fault, wait_for_event
-from fenceline.faults.claims import Claim
-from fenceline.faults.node import switch_on, wait_for_tick
+from fenceline.faults.claims import Claim, PowerOf
+from fenceline.faults.node import wait_for_tick
 from fenceline.faults.parameters import Node, Seconds
 from fenceline.faults.step_text import StepText
 from fenceline.fencing.bmc import BmcMode
@@ -54,19 +54,12 @@ class _DeviceFault(OnNode):
         raise NotImplementedError
 
     def inject(self, cluster: ClusterHandle) -> None:
-        current_mode = cluster.bmcs.mode(self.node) if self.node in cluster.topology.service_nodes else None
-        if current_mode is None:
+        if self.node not in cluster.topology.service_nodes:
             raise FaultError(f"{self.node} has no fencing device; {', '.join(cluster.topology.service_nodes)} have")
-        if current_mode != BmcMode.NORMAL:
-            raise FaultError(
-                f"the fencing device of {self.node} has a fault already: {current_mode.kind}; heal that first"
-            )
         cluster.bmcs.set_mode(self.node, self.mode)
 
     def heal(self, cluster: ClusterHandle) -> None:
-        # Leave another fault's mode alone: this fault may have been refused because of it.
-        if cluster.bmcs.mode(self.node) == self.mode:
-            cluster.bmcs.set_mode(self.node, BmcMode.NORMAL)
+        cluster.bmcs.set_mode(self.node, BmcMode.NORMAL)
 
     def confirm_healed(self, cluster: ClusterHandle) -> dict[str, Any]:
         answer, lit_node = _identify(cluster, self.node)
@@ -331,16 +324,12 @@ class FenceDeviceLeavesOff(_LatentDeviceFault):
     )
     mode: ClassVar[BmcMode] = BmcMode.LEAVES_OFF
 
-    def heal(self, cluster: ClusterHandle) -> None:
-        super().heal(cluster)
-        if not cluster.faults.keeping_off(self.node):
-            switch_on(cluster, self.node)  # the cluster cannot do it
+    def restores(self, topology: Topology) -> list[PowerOf]:
+        return [PowerOf(self.node)]  # the cluster cannot switch it on
 
     def confirm_healed(self, cluster: ClusterHandle) -> dict[str, Any]:
-        if cluster.faults.keeping_off(self.node):
+        if cluster.faults.state.keeping_down(self.node):
             return super().confirm_healed(cluster)
-        if not cluster.is_running(self.node):
-            raise FaultError(f"{self.node} is still off")
         waited = wait_for_tick(cluster, self.node, cluster.boot_deadline)
         return {**super().confirm_healed(cluster), "ran_after_s": round(waited, 3)}
 
@@ -397,10 +386,8 @@ class FenceDeviceWrongNode(_DeviceFault):
             )
         super().inject(cluster)
 
-    def heal(self, cluster: ClusterHandle) -> None:
-        super().heal(cluster)
-        if not cluster.faults.keeping_off(self.other):
-            switch_on(cluster, self.other)  # it may have been fenced by mistake
+    def restores(self, topology: Topology) -> list[PowerOf]:
+        return [PowerOf(self.other)]  # it may have been fenced by mistake
 
     def confirm_healed(self, cluster: ClusterHandle) -> dict[str, Any]:
         waited = wait_for_tick(cluster, self.other, cluster.boot_deadline) if cluster.is_running(self.other) else None

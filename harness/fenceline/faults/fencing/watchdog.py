@@ -6,7 +6,9 @@ from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any, ClassVar
 
 from fenceline.core.errors import FaultError
+from fenceline.faults.admin.cluster_software import SOFTWARE
 from fenceline.faults.base import fault
+from fenceline.faults.boot import wait_until_booted
 from fenceline.faults.node import GuestFault
 from fenceline.faults.step_text import StepText
 from fenceline.model.impact import Impact
@@ -62,7 +64,8 @@ class FenceWatchdogDead(GuestFault):
     inject_steps: ClassVar[tuple[StepText, ...]] = (
         StepText("the watchdog of <node> will not fire any more", given="the watchdog of <node> does not fire"),
     )
-    claimed_resource: ClassVar[str] = "the watchdog"
+    # SBD sets the timeout again when it is restarted with the cluster software.
+    claimed_resource: ClassVar[str] = SOFTWARE
     needs: ClassVar[tuple[str, ...]] = ("watchdog", "guest module softdog")
 
     def impact(self, topology: Topology) -> Impact:
@@ -98,13 +101,9 @@ class FenceWatchdogDead(GuestFault):
         return {"watchdog_fires_after_s": timeout_s}
 
     def heal(self, cluster: ClusterHandle) -> None:
-        super().heal(cluster)  # switches the node on if it was left off
-        cluster.session(self.node).wait(cluster.boot_deadline)
+        wait_until_booted(cluster, self.node)
         # harmless if a reset has already restored the timeout
         self._set_and_read_timeout_s(cluster, self._configured_timeout_s(cluster))
-
-    def _undo_command(self, cluster: ClusterHandle) -> str:
-        return "true"  # heal() restores the timeout with a script instead
 
     def _confirm_undone(self, cluster: ClusterHandle) -> dict[str, Any]:
         configured_s = self._configured_timeout_s(cluster)

@@ -8,8 +8,10 @@ from dataclasses import dataclass
 from typing import TYPE_CHECKING, Annotated, Any, ClassVar
 
 from fenceline.core.errors import FaultError
+from fenceline.core.wait import pause
 from fenceline.faults.base import fault
-from fenceline.faults.node import GuestFault, is_up_after_boot
+from fenceline.faults.boot import wait_until_booted
+from fenceline.faults.node import GuestFault
 from fenceline.faults.parameters import Number, Seconds
 from fenceline.faults.step_text import StepContext, StepText
 from fenceline.model.impact import Impact
@@ -168,7 +170,7 @@ class ClockDrift(_ClockFault):
         start_s = cluster.clock.now()
         first_offset, first_error = clock_offset(cluster, self.node)
         while True:
-            cluster.clock.sleep(_DRIFT_WINDOW_S)  # a drift shows only over time
+            pause(cluster.clock, _DRIFT_WINDOW_S)  # a drift shows only over time
             last_offset, last_error = clock_offset(cluster, self.node)
             elapsed_s = cluster.clock.now() - start_s
             drift = 100 * (last_offset - first_offset) / elapsed_s
@@ -182,8 +184,8 @@ class ClockDrift(_ClockFault):
                 )
 
     def heal(self, cluster: ClusterHandle) -> None:
-        if is_up_after_boot(cluster, self.node):
-            self._set_tick(cluster, _NOMINAL_TICK_US)
+        wait_until_booted(cluster, self.node)
+        self._set_tick(cluster, _NOMINAL_TICK_US)
         super().heal(cluster)
 
     def _confirm_undone(self, cluster: ClusterHandle) -> dict[str, Any]:
@@ -226,13 +228,13 @@ class ClockStrobe(_ClockFault):
         return readings
 
     def heal(self, cluster: ClusterHandle) -> None:
-        if is_up_after_boot(cluster, self.node):
-            self._run(
-                cluster,
-                f"[ ! -e {_STROBE_PID} ] || {{ kill -KILL $(cat {_STROBE_PID}) 2>/dev/null; rm -f {_STROBE_PID}; }}",
-            )
+        wait_until_booted(cluster, self.node)
+        self._run(
+            cluster,
+            f"[ ! -e {_STROBE_PID} ] || {{ kill -KILL $(cat {_STROBE_PID}) 2>/dev/null; rm -f {_STROBE_PID}; }}",
+        )
         super().heal(cluster)
 
     def _confirm_undone(self, cluster: ClusterHandle) -> dict[str, Any]:
-        cluster.clock.sleep(min(self.period, 2.0))  # give a surviving strobe process time to make another jump
+        pause(cluster.clock, min(self.period, 2.0))  # give a surviving strobe process time to make another jump
         return super()._confirm_undone(cluster)

@@ -9,7 +9,8 @@ from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any, ClassVar
 
 from fenceline.faults.base import fault, is_event, wait_for_event
-from fenceline.faults.node import SILENCE_S, SWITCHED_ON, MachineFault, confirm_silent, switch_on, wait_for_tick
+from fenceline.faults.claims import PowerOf
+from fenceline.faults.node import SILENCE_S, SWITCHED_ON, MachineFault, confirm_silent, wait_for_tick
 from fenceline.faults.step_text import StepText
 from fenceline.machines.protocol import Power
 from fenceline.model import common_impacts
@@ -52,7 +53,7 @@ class PowerOff(MachineFault):
             others, which switches them on.
         """
         if cluster.machine(node).power() is Power.OFF:
-            cluster.power_on(node)
+            cluster.faults.state.release([PowerOf(node)])
             wait_for_tick(cluster, node, cluster.boot_deadline)
         return any(event.kind == "power.off" and event.node == node for event in cluster.log.events())
 
@@ -63,9 +64,6 @@ class PowerOff(MachineFault):
         wait_for_event(cluster, is_event(PoweredOff, self.node), 5, f"{self.node} to lose power", since_ns)
         confirm_silent(cluster, self.node)
         return {"agent": f"silent for {SILENCE_S:g} s"}
-
-    def heal(self, cluster: ClusterHandle) -> None:
-        switch_on(cluster, self.node)
 
 
 @fault
@@ -111,9 +109,3 @@ class Hang(MachineFault):
 
     def confirm(self, cluster: ClusterHandle, since_ns: int) -> dict[str, Any]:
         return cluster.backend.power.confirm_paused(cluster, self.node, since_ns)
-
-    def heal(self, cluster: ClusterHandle) -> None:
-        machine = cluster.machine(self.node)
-        if machine.power() is Power.PAUSED:
-            machine.resume()
-        switch_on(cluster, self.node)  # it may have been fenced while it was paused

@@ -9,8 +9,9 @@ from typing import TYPE_CHECKING, Annotated, Any, ClassVar
 
 from fenceline.core.errors import FaultError, FencelineError
 from fenceline.faults.base import HasEffect, OnNode, TimeLimited, fault
+from fenceline.faults.boot import AWAIT_SETUP, is_up_after_boot, wait_until_booted
 from fenceline.faults.claims import Claim, guest_claim
-from fenceline.faults.node import AWAIT_SETUP, GuestFault, is_up_after_boot, prepare_for_heal, switch_on, wait_for_tick
+from fenceline.faults.node import GuestFault, wait_for_tick
 from fenceline.faults.parameters import Choice, Count, Percent, Seconds
 from fenceline.faults.step_text import StepText
 from fenceline.model import common_impacts
@@ -35,7 +36,7 @@ class Load(TimeLimited, HasEffect, OnNode):
     """Base class of faults that run a load. A node has only one at a time."""
 
     def claims(self, topology: Topology) -> frozenset[Claim]:
-        return frozenset({guest_claim("the load", self.node)})
+        return frozenset({guest_claim("the load", self.node, ends_with_power=True)})
 
 
 @fault
@@ -151,7 +152,6 @@ class DiskFull(GuestFault):
         return {"write": "no space left on device"}
 
     def heal(self, cluster: ClusterHandle) -> None:
-        switch_on(cluster, self.node)  # the filler is still there after a boot
         super().heal(cluster)
         # The file system may have moved to another node, with the filler file.
         for node in cluster.topology.cluster_nodes:
@@ -182,7 +182,9 @@ class ProcessExhaustion(TimeLimited, GuestFault):
     seconds: Annotated[float, _DURATION, _DURATION_HELP] = 20.0
     name: ClassVar[str] = "process-exhaustion"
     inject_steps: ClassVar[tuple[StepText, ...]] = (StepText("no process can be started on <node> for <seconds>"),)
-    claimed_resource: ClassVar[str] = "the table of processes"
+
+    def claims(self, topology: Topology) -> frozenset[Claim]:
+        return frozenset({guest_claim("the table of processes", self.node, ends_with_power=True)})
 
     def impact(self, topology: Topology) -> Impact:
         return common_impacts.node_exhausted(topology, self.node)
@@ -212,7 +214,7 @@ class ProcessExhaustion(TimeLimited, GuestFault):
         return {"ssh": "no new process", "tick_after_s": round(waited, 3)}
 
     def heal(self, cluster: ClusterHandle) -> None:
-        prepare_for_heal(cluster, self.node, self.seconds)  # logins are impossible until the fault ends
+        wait_until_booted(cluster, self.node, self.seconds)  # logins are impossible until the fault ends
 
     def _confirm_undone(self, cluster: ClusterHandle) -> dict[str, Any]:
         limit = int(self._run(cluster, "cat /proc/sys/kernel/threads-max"))

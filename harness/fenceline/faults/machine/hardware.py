@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING, Annotated, Any, ClassVar
 
 from fenceline.core.errors import FaultError, Timeout
 from fenceline.faults.base import fault, is_event
+from fenceline.faults.claims import Claim
 from fenceline.faults.machine.crash import PowerOff
 from fenceline.faults.node import MachineFault
 from fenceline.faults.parameters import Number, Percent
@@ -48,6 +49,9 @@ class CpuSlow(MachineFault):
 
     def impact(self, topology: Topology) -> Impact:
         return common_impacts.node_slowed(topology, self.node, self.times)
+
+    def claims(self, topology: Topology) -> frozenset[Claim]:
+        return super().claims(topology) | {Claim(f"the CPU speed of {self.node}")}  # it survives a restart
 
     def inject(self, cluster: ClusterHandle) -> None:
         cluster.hardware(self.node).slow_down(self.times)

@@ -10,11 +10,12 @@ from operator import or_
 from typing import TYPE_CHECKING, Annotated, Any, ClassVar
 
 from fenceline.core.errors import CommandIgnored, FaultError, MachineError, Timeout
+from fenceline.core.wait import pause
 from fenceline.faults.background import start_worker, stop_worker
 from fenceline.faults.base import fault, is_event, wait_for_event
 from fenceline.faults.claims import Claim, power_claim
 from fenceline.faults.machine.crash import PowerOff
-from fenceline.faults.node import SWITCHED_ON, confirm_silent, switch_on, wait_for_boot, wait_for_tick
+from fenceline.faults.node import SWITCHED_ON, confirm_silent, wait_for_boot, wait_for_tick
 from fenceline.faults.parameters import Nodes, Seconds
 from fenceline.faults.step_text import StepText, all_members
 from fenceline.machines.protocol import Power
@@ -57,6 +58,7 @@ class Reset(PowerOff):
     """Presses the reset button of ``node``. It boots immediately, and nothing is flushed to disk."""
 
     name: ClassVar[str] = "reset"
+    restarts_machine: ClassVar[bool] = True
     inject_steps: ClassVar[tuple[StepText, ...]] = (StepText("<node> is reset"),)
 
     def inject(self, cluster: ClusterHandle) -> None:
@@ -74,6 +76,7 @@ class SlowBoot(PowerOff):
 
     seconds: Annotated[float, Seconds(1, 600), "extra time for each boot"] = 30.0
     name: ClassVar[str] = "slow-boot"
+    restarts_machine: ClassVar[bool] = True
     inject_steps: ClassVar[tuple[StepText, ...]] = (StepText("<node> is reset, and takes <seconds> longer to boot"),)
 
     def inject(self, cluster: ClusterHandle) -> None:
@@ -112,9 +115,6 @@ class SlowBoot(PowerOff):
 
     def heal(self, cluster: ClusterHandle) -> None:
         stop_worker(cluster, self)
-        if cluster.machine(self.node).power() is Power.PAUSED:
-            cluster.machine(self.node).resume()
-        super().heal(cluster)
 
 
 @fault
@@ -150,7 +150,7 @@ class PowerOffSeveral:
         machines = [cluster.machine(node) for node in self.nodes]  # fail on an unknown node before cutting any power
         for number, machine in enumerate(machines):
             if number:
-                cluster.clock.sleep(self.interval)
+                pause(cluster.clock, self.interval)
             machine.power_off()
 
     def confirm(self, cluster: ClusterHandle, since_ns: int) -> dict[str, Any]:
@@ -171,8 +171,7 @@ class PowerOffSeveral:
         }
 
     def heal(self, cluster: ClusterHandle) -> None:
-        for node in self.nodes:
-            switch_on(cluster, node)
+        """Do nothing: the power is restored with the claims."""
 
     def confirm_healed(self, cluster: ClusterHandle) -> dict[str, Any]:
         return {
@@ -223,6 +222,7 @@ class Reboot(Shutdown):
     """Reboots ``node`` cleanly: it shuts down and is switched on again immediately."""
 
     name: ClassVar[str] = "reboot"
+    restarts_machine: ClassVar[bool] = True
     inject_steps: ClassVar[tuple[StepText, ...]] = (StepText("<node> is rebooted"),)
 
     def confirm(self, cluster: ClusterHandle, since_ns: int) -> dict[str, Any]:

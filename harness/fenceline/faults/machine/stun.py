@@ -9,8 +9,8 @@ from typing import TYPE_CHECKING, Annotated, Any, ClassVar
 from fenceline.core.errors import MachineError
 from fenceline.faults.background import start_worker, stop_worker
 from fenceline.faults.base import TimeLimited, fault
-from fenceline.faults.claims import Claim, power_claim
-from fenceline.faults.node import MachineFault, switch_on
+from fenceline.faults.claims import Claim, PowerOf, power_claim
+from fenceline.faults.node import MachineFault
 from fenceline.faults.parameters import Seconds
 from fenceline.faults.step_text import StepText
 from fenceline.machines.protocol import Power
@@ -42,17 +42,14 @@ class _Pause(MachineFault):
         def seconds(self) -> float: ...
 
     def _resume(self, cluster: ClusterHandle) -> None:
-        machine = cluster.machine(self.node)
-        if machine.power() is Power.PAUSED:
+        machine, holder = cluster.machine(self.node), cluster.faults.state.holder_of(PowerOf(self.node))
+        # After a fencing, the pause may be that of a later fault.
+        if machine.power() is Power.PAUSED and (holder is None or holder.fault is self):
             with contextlib.suppress(MachineError):  # the node has just been fenced
                 machine.resume()
 
     def heal(self, cluster: ClusterHandle) -> None:
-        try:
-            stop_worker(cluster, self)
-        finally:
-            self._resume(cluster)
-            switch_on(cluster, self.node)  # it may have been fenced while it was paused
+        stop_worker(cluster, self)
 
     def impact(self, topology: Topology) -> Impact:
         """Return the impact: a long pause may get the node fenced. Power events record the pause itself."""

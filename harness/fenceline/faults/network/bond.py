@@ -8,7 +8,6 @@ from typing import TYPE_CHECKING, Annotated, Any, ClassVar
 from fenceline.core.errors import FaultError
 from fenceline.faults.base import OnNode, fault, wait_for_reaction
 from fenceline.faults.claims import Claim
-from fenceline.faults.node import switch_on
 from fenceline.faults.parameters import Choice, Network
 from fenceline.faults.step_text import StepText
 from fenceline.guest.bond import FAULTS_FOLDER, LEGS, SWITCH_IP, interface_name
@@ -54,6 +53,9 @@ class BondLegFails(OnNode):
 
     def claims(self, topology: Topology) -> frozenset[Claim]:
         return frozenset({Claim(f"the bond of {self.node} in {self.network}")})
+
+    def healed_inside(self, topology: Topology) -> tuple[str, ...]:
+        return self.targets
 
     def _switch_s(self, topology: Topology) -> float | None:
         """Return the time that the bond takes to switch to its other leg, or None if it does not notice the fault."""
@@ -106,7 +108,6 @@ class BondLegFails(OnNode):
         return {"port": self.how}
 
     def heal(self, cluster: ClusterHandle) -> None:
-        switch_on(cluster, self.node)
         cluster.session(self.node).wait(cluster.boot_deadline)
         bridge = interface_name(cluster.topology, self.network, "bridge")
         command = self._set_port(cluster.topology, f"master {bridge} up")

@@ -62,3 +62,7 @@ class DropsPackets(HasEffect):
         if topology.attached:
             return frozenset(guest_claim(f"the rules {self._table}", node) for node in self._holders(topology))
         return frozenset({Claim(f"the rules {self._table}")})
+
+    def healed_inside(self, topology: Topology) -> tuple[str, ...]:
+        """Return no machine: the rules of an attached node go with its power, and can be removed during a pause."""
+        return ()

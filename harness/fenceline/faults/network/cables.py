@@ -8,9 +8,9 @@ from functools import reduce
 from operator import or_
 from typing import TYPE_CHECKING, Annotated, Any, ClassVar
 
-from fenceline.core.errors import FaultError
+from fenceline.core.wait import pause
 from fenceline.faults.base import OnCluster, OnNode, fault
-from fenceline.faults.claims import Claim, cable_claim
+from fenceline.faults.claims import CableOf, Claim
 from fenceline.faults.network.bridge_rule import DropsPackets
 from fenceline.faults.parameters import Network, Networks, Nodes, Percent, Seconds
 from fenceline.faults.step_text import StepContext, StepText, all_members
@@ -67,39 +67,13 @@ class NetworkCut(DropsPackets, OnNode):
         return common_impacts.cables_cut(topology, self.node, self.networks)
 
     def claims(self, topology: Topology) -> frozenset[Claim]:
-        if topology.attached:
-            return super().claims(topology)
-        return frozenset(cable_claim(self.node, network) for network in self.networks)
+        cables = [CableOf(self.node, network) for network in self.networks]
+        if topology.attached:  # only the first cut could mute the interface, so there is no second one
+            return frozenset(Claim(str(cable), self.node) for cable in cables)
+        return frozenset(Claim(cable, shared=True) for cable in cables)
 
-    def _holders(self, topology: Topology) -> tuple[str, ...]:
-        return self.targets
-
-    def effect(self, cluster: ClusterHandle, part_of: CutOneByOne | None = None) -> Cables:
-        """Return the cables. ``part_of`` is the active fault, if that is not this one."""
-
-        def stays_cut(network: str) -> bool:
-            return cluster.faults.is_claimed_by_other(part_of or self, cable_claim(self.node, network))
-
-        return cluster.backend.packet_filter.cables(self._table, self.node, self.networks, stays_cut)
-
-    def inject(self, cluster: ClusterHandle) -> None:
-        self.checked_networks(cluster)
-        super().inject(cluster)
-
-    def checked_networks(self, cluster: ClusterHandle) -> tuple[str, ...]:
-        """Return the networks to cut, after checking that the node is connected to each.
-
-        Raises:
-            FaultError: If it is not.
-        """
-        cluster.machine(self.node)  # raises for an unknown node, and lists the known ones
-        connected = cluster.topology.networks_of(self.node)
-        for network in self.networks:
-            if network not in connected:
-                raise FaultError(
-                    f"{self.node} is not connected to {network!r}; its networks are {', '.join(connected)}"
-                )
-        return self.networks
+    def effect(self, cluster: ClusterHandle) -> Cables:
+        return cluster.backend.packet_filter.cables(self._table, self.node, self.networks)
 
 
 def _brief(evidence: Mapping[str, object]) -> object:
@@ -129,6 +103,9 @@ class CutOneByOne:
     def claims(self, topology: Topology) -> frozenset[Claim]:
         return frozenset(claim for cut in self.cuts() for claim in cut.claims(topology))
 
+    def healed_inside(self, topology: Topology) -> tuple[str, ...]:
+        return ()
+
     def cuts(self) -> list[NetworkCut]:
         """Return the cut of each node, in order."""
         return [NetworkCut(node, self.networks) for node in self.nodes]
@@ -137,14 +114,12 @@ class CutOneByOne:
         return reduce(or_, (cut.impact(topology) for cut in self.cuts()))
 
     def inject(self, cluster: ClusterHandle) -> None:
-        for cut in self.cuts():
-            cut.checked_networks(cluster)
         self._one_by_one(cluster, self.cuts(), lambda cut: cut.inject(cluster))
 
     def _one_by_one(self, cluster: ClusterHandle, cuts: list[NetworkCut], action: Callable[[NetworkCut], None]) -> None:
         for number, cut in enumerate(cuts):
             if number:
-                cluster.clock.sleep(self.interval)
+                pause(cluster.clock, self.interval)
             action(cut)
 
     def confirm(self, cluster: ClusterHandle, since_ns: int) -> dict[str, Any]:
@@ -156,10 +131,10 @@ class CutOneByOne:
         return {"order": order, **{cut.node: _brief(cut.confirm(cluster, since_ns)) for cut in self.cuts()}}
 
     def heal(self, cluster: ClusterHandle) -> None:
-        self._one_by_one(cluster, self.cuts()[::-1], lambda cut: cut.effect(cluster, self).heal(cluster))
+        self._one_by_one(cluster, self.cuts()[::-1], lambda cut: cut.heal(cluster))
 
     def confirm_healed(self, cluster: ClusterHandle) -> dict[str, Any]:
-        return {cut.node: _brief(cut.effect(cluster, self).confirm_healed(cluster)) for cut in self.cuts()}
+        return {cut.node: _brief(cut.confirm_healed(cluster)) for cut in self.cuts()}
 
 
 @fault

@@ -20,6 +20,7 @@ FAMILY = ("Network service, DNS", "inside the guest", "the previous resolver con
 
 _RESOLV_CONF = "/etc/resolv.conf"
 _BACKUP = "/run/fenceline-resolv.conf"
+_FAULTY_CONF = "/run/fenceline-resolv.silent"  # resolv.conf is a link to it, so that a reboot leaves no name server
 _SILENT_SERVER = "192.0.2.53"  # TEST-NET-1 (RFC 5737): no server is there
 _LOOKUP_TIMEOUT_S = 2.0  # the timeout that is written to resolv.conf
 _SLOW_LOOKUP_S = 1.5  # a lookup that takes this long was waiting for a server
@@ -47,8 +48,9 @@ class DnsGone(GuestFault):
             f"[ ! -e {_BACKUP} ] || exit 3; cat {_RESOLV_CONF} > {_BACKUP} 2>/dev/null || : > {_BACKUP}; "
             f"ip link add fl-nodns type dummy && ip link set fl-nodns arp off up && "
             f"ip route add {_SILENT_SERVER}/32 dev fl-nodns; "
-            f"rm -f {_RESOLV_CONF}; printf 'nameserver {_SILENT_SERVER}\\noptions timeout:{_LOOKUP_TIMEOUT_S:g} "
-            f"attempts:1\\n' > {_RESOLV_CONF}",
+            f"ln -sf {_FAULTY_CONF} {_RESOLV_CONF}; "
+            f"printf 'nameserver {_SILENT_SERVER}\\noptions timeout:{_LOOKUP_TIMEOUT_S:g} attempts:1\\n' "
+            f"> {_RESOLV_CONF}",
         )
 
     def _time_lookup(self, cluster: ClusterHandle) -> float:
@@ -66,9 +68,9 @@ class DnsGone(GuestFault):
     def _undo_command(self, cluster: ClusterHandle) -> str:
         # A reboot loses the backup in /run. Removing the file is then correct, because guests have no name server.
         return (
-            f"ip link del fl-nodns 2>/dev/null; ! grep -q {_SILENT_SERVER} {_RESOLV_CONF} || {{ "
-            f"if [ -s {_BACKUP} ]; then cat {_BACKUP} > {_RESOLV_CONF}; else rm -f {_RESOLV_CONF}; fi; }}; rm -f "
-            f"{_BACKUP}"
+            f'ip link del fl-nodns 2>/dev/null; [ "$(readlink {_RESOLV_CONF})" != {_FAULTY_CONF} ] || {{ '
+            f"rm {_RESOLV_CONF}; [ ! -s {_BACKUP} ] || cat {_BACKUP} > {_RESOLV_CONF}; }}; "
+            f"rm -f {_BACKUP} {_FAULTY_CONF}"
         )
 
     def _confirm_undone(self, cluster: ClusterHandle) -> dict[str, Any]:

@@ -37,6 +37,9 @@ class _FirewallFault(DropsPackets, OnNode):
     def claims(self, topology: Topology) -> frozenset[Claim]:
         return frozenset({guest_claim(f"the rules {self._table}", self.node)})
 
+    def healed_inside(self, topology: Topology) -> tuple[str, ...]:
+        return () if topology.attached else self.targets
+
     def incompatibility(self, topology: Topology) -> str | None:
         ipv6 = [name for name in getattr(self, "networks", topology.networks) if topology.networks[name].subnet6]
         return (

@@ -2,12 +2,12 @@
 
 from __future__ import annotations
 
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from typing import TYPE_CHECKING, Annotated, Any, ClassVar
 
 from fenceline.faults.background import start_worker, stop_worker
 from fenceline.faults.base import fault
-from fenceline.faults.claims import Claim, cable_claim
+from fenceline.faults.claims import Claim
 from fenceline.faults.network.cables import NetworkCut
 from fenceline.faults.parameters import Seconds
 from fenceline.faults.step_text import StepText
@@ -64,12 +64,9 @@ class LinkFlap(NetworkCut):
     heal_steps: ClassVar[tuple[StepText, ...]] = (StepText("the <networks> of <node> stops flapping"),)
 
     def claims(self, topology: Topology) -> frozenset[Claim]:
-        if topology.attached:
-            return super().claims(topology)
-        return frozenset(cable_claim(self.node, network, shared=False) for network in self.networks)
+        return frozenset(replace(claim, shared=False) for claim in super().claims(topology))
 
     def inject(self, cluster: ClusterHandle) -> None:
-        self.checked_networks(cluster)
         cables, phases = self.effect(cluster), Phases(self.down, self.up)
 
         def switch_links() -> float:

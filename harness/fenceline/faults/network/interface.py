@@ -7,9 +7,9 @@ from typing import TYPE_CHECKING, Annotated, Any, ClassVar
 
 from fenceline.core.errors import FaultError
 from fenceline.faults.base import fault
+from fenceline.faults.boot import wait_until_booted
 from fenceline.faults.claims import Claim, guest_claim
 from fenceline.faults.network.cables import NetworkCut
-from fenceline.faults.node import prepare_for_heal
 from fenceline.faults.parameters import Choice
 from fenceline.faults.step_text import StepText
 from fenceline.model.addressing import address, device, ipv6_commands
@@ -52,15 +52,17 @@ class InterfaceDown(NetworkCut):
     def claims(self, topology: Topology) -> frozenset[Claim]:
         return frozenset(guest_claim(f"the interface in {network}", self.node) for network in self.networks)
 
+    def healed_inside(self, topology: Topology) -> tuple[str, ...]:
+        return self.targets
+
     def inject(self, cluster: ClusterHandle) -> None:
-        networks = self.checked_networks(cluster)
-        management = [network for network in networks if cluster.topology.networks[network].role == "management"]
+        management = [network for network in self.networks if cluster.topology.networks[network].role == "management"]
         if management:
             raise FaultError(
                 f"the interface of {self.node} in {', '.join(management)} can't be taken down: the command that "
                 "heals it needs the management network"
             )
-        for network in networks:
+        for network in self.networks:
             interface = device(cluster.topology, self.node, network)
             flush = f"; ip addr flush dev {interface}" if self.addresses == "gone" else ""
             cluster.session(self.node).run(f"ip link set dev {interface} down{flush}", within=20)
@@ -72,15 +74,11 @@ class InterfaceDown(NetworkCut):
         return {"cable": "in", **super().confirm(cluster, since_ns)}
 
     def heal(self, cluster: ClusterHandle) -> None:
-        if self.node not in cluster.topology.nodes or not prepare_for_heal(cluster, self.node):
-            return  # a fenced node boots with its interfaces up
-        topology, connected = cluster.topology, cluster.topology.networks_of(self.node)
+        wait_until_booted(cluster, self.node)
+        topology = cluster.topology
         for network in self.networks:
-            if network in connected:
-                interface, node_address = device(topology, self.node, network), address(topology, self.node, network)
-                cidr = f"{node_address}/{topology.networks[network].subnet.prefixlen}"
-                commands = [f"link set dev {interface} up", f"addr replace {cidr} dev {interface}"]
-                commands += ipv6_commands(topology, network, node_address, interface)
-                cluster.session(self.node).run(
-                    "; ".join(f"ip {line}" for line in commands), within=cluster.boot_deadline
-                )
+            interface, node_address = device(topology, self.node, network), address(topology, self.node, network)
+            cidr = f"{node_address}/{topology.networks[network].subnet.prefixlen}"
+            commands = [f"link set dev {interface} up", f"addr replace {cidr} dev {interface}"]
+            commands += ipv6_commands(topology, network, node_address, interface)
+            cluster.session(self.node).run("; ".join(f"ip {line}" for line in commands), within=cluster.boot_deadline)

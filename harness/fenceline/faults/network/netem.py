@@ -13,9 +13,9 @@ from typing import TYPE_CHECKING, Annotated, Any, ClassVar
 
 from fenceline.core.errors import FaultError
 from fenceline.faults.base import fault
+from fenceline.faults.boot import is_up_after_boot
 from fenceline.faults.network.sampling_error import SIGMAS, min_sample_size, tolerance_percent
 from fenceline.faults.network.traffic import NodeTraffic
-from fenceline.faults.node import is_up_after_boot
 from fenceline.faults.parameters import Number, Percent, Seconds
 from fenceline.faults.step_text import StepText
 from fenceline.guest.ping import Ping, parse_ping, ping_command

@@ -10,18 +10,11 @@ from typing import TYPE_CHECKING, Any, ClassVar
 
 from fenceline.core.errors import FaultError, MachineError
 from fenceline.faults.base import OnNode, fault, wait_for_reaction
-from fenceline.faults.claims import Claim, guest_claim
-from fenceline.faults.node import (
-    GuestFault,
-    is_up_after_boot,
-    lost_power_since,
-    prepare_for_heal,
-    wait_until_reachable,
-    with_cleanup,
-)
+from fenceline.faults.boot import wait_until_booted
+from fenceline.faults.claims import Claim, UnitOf, guest_claim, software_units
+from fenceline.faults.node import GuestFault, lost_power_since, wait_until_reachable, with_cleanup
 from fenceline.faults.parameters import Daemon, Service
 from fenceline.faults.step_text import StepText, serving_node
-from fenceline.machines.protocol import Power
 from fenceline.model import common_impacts
 from fenceline.model.impact import Impact
 from fenceline.stacks.attached import AttachedStack
@@ -78,13 +71,11 @@ class _ProcessHang(OnNode):
         return {"stopped_processes": len(states)}
 
     def heal(self, cluster: ClusterHandle) -> None:
-        if prepare_for_heal(cluster, self.node):
-            with contextlib.suppress(FaultError):  # the process has exited meanwhile
-                self._signal(cluster, "SIGCONT")
+        wait_until_booted(cluster, self.node)
+        with contextlib.suppress(FaultError):  # the process has exited meanwhile
+            self._signal(cluster, "SIGCONT")
 
     def confirm_healed(self, cluster: ClusterHandle) -> dict[str, Any]:
-        if cluster.machine(self.node).power() is not Power.ON:
-            raise FaultError(f"{self.node} does not run")
         wait_until_reachable(cluster, self.node)
         last_states: str | None = None
 
@@ -112,6 +103,11 @@ def daemon_process(cluster: ClusterHandle, daemon: str) -> str:
             f"no daemon {daemon!r} in a {cluster.stack.name} cluster; there are {', '.join(cluster.stack.daemons)}"
         )
     return process
+
+
+def units_of_daemon(topology: Topology, node: str, daemon: str) -> list[UnitOf]:
+    """Return the units that may be down after a daemon has died. The cluster's units stop with those they require."""
+    return [UnitOf(node, daemon)] if daemon in topology.stack.serving_daemons else software_units(topology, node)
 
 
 def process_ages(cluster: ClusterHandle, node: str, process: str) -> list[int]:
@@ -172,7 +168,7 @@ class DaemonHang(_ProcessHang):
         return common_impacts.daemon_failed(topology, self.node, self.daemon)
 
     def claims(self, topology: Topology) -> frozenset[Claim]:
-        return frozenset({guest_claim(f"the daemon {self.daemon}", self.node)})
+        return frozenset({guest_claim(f"the daemon {self.daemon}", self.node, ends_with_power=True)})
 
     def _process_name(self, cluster: ClusterHandle) -> str:
         return daemon_process(cluster, self.daemon)
@@ -241,10 +237,8 @@ class DaemonRespawnLoop(GuestFault):
                 raise FaultError(f"not confirmed: {self.daemon} on {self.node} has been running for {max(ages)} s")
         return {"pids_seen": len(pids), "node": "runs" if cluster.is_running(self.node) else "was fenced for it"}
 
-    def heal(self, cluster: ClusterHandle) -> None:
-        super().heal(cluster)
-        if is_up_after_boot(cluster, self.node):
-            cluster.stack.start_daemon(self.node, self.daemon)  # not every daemon is respawned automatically
+    def restores(self, topology: Topology) -> list[UnitOf]:
+        return units_of_daemon(topology, self.node, self.daemon)  # not every daemon is respawned automatically
 
     def _undo_command(self, cluster: ClusterHandle) -> str:
         return (
@@ -285,7 +279,10 @@ class ServiceHang(_ProcessHang):
     )
 
     def claims(self, topology: Topology) -> frozenset[Claim]:
-        return frozenset({guest_claim(f"the daemon of {self.service}", self.node)})
+        # The faults of a proxy as a daemon of the stack signal the same processes.
+        daemon = topology.services[self.service].daemon
+        name = daemon.name if daemon and daemon.name in topology.stack.serving_daemons else f"of {self.service}"
+        return frozenset({guest_claim(f"the daemon {name}", self.node, ends_with_power=True)})
 
     def impact(self, topology: Topology) -> Impact:
         # Stopping a hung process may fail, and the cluster then fences the node.

@@ -7,16 +7,11 @@ from typing import TYPE_CHECKING, Annotated, Any, ClassVar
 
 from fenceline.core.errors import FaultError, FencelineError
 from fenceline.faults.base import OnNode, fault, is_event, wait_for_event
-from fenceline.faults.claims import OneShot
+from fenceline.faults.claims import Claim, OneShot, Part, PowerOf, UnitOf
 from fenceline.faults.machine.exhaustion import Load
-from fenceline.faults.node import (
-    lost_power_since,
-    prepare_for_heal,
-    recheck_script,
-    wait_until_reachable,
-)
+from fenceline.faults.node import lost_power_since, recheck_script, wait_until_reachable
 from fenceline.faults.parameters import Choice, Daemon, Number, Seconds, Service
-from fenceline.faults.process.hang import daemon_process, process_ages, service_daemon, signal_service
+from fenceline.faults.process.hang import daemon_process, process_ages, service_daemon, signal_service, units_of_daemon
 from fenceline.faults.provisioned.loads import BusyCpu
 from fenceline.faults.step_text import StepText, serving_node
 from fenceline.model import common_impacts
@@ -79,6 +74,11 @@ class CpuLoad(Load):
 
     def effect(self, cluster: ClusterHandle) -> Effect:
         return BusyCpu(self.node, self.seconds, self.percent)
+
+
+def _killed(unit: UnitOf) -> Claim:
+    """Return the claim on a killed unit, which the healing of another fault must not start."""
+    return Claim(unit, unit.node, shared=True, ends_with_power=True)
 
 
 @fault
@@ -157,9 +157,16 @@ class DaemonKill(OneShot, OnNode):
             return {"process": f"gone with {self.node}"}
         return {"process": "respawned" if ages else "gone"}
 
+    def claims(self, topology: Topology) -> frozenset[Claim]:
+        # Pacemaker respawns its daemons, which are no units.
+        units = units_of_daemon(topology, self.node, self.daemon)
+        return frozenset(_killed(unit) for unit in units if unit.name == self.daemon)
+
+    def restores(self, topology: Topology) -> list[Part]:
+        return [PowerOf(self.node), *units_of_daemon(topology, self.node, self.daemon)]
+
     def heal(self, cluster: ClusterHandle) -> None:
-        if prepare_for_heal(cluster, self.node):
-            cluster.stack.start_daemon(self.node, self.daemon)
+        """Do nothing: ``restores`` names what is started."""
 
     def undo_scripts(self, cluster: ClusterHandle, stack: AttachedStack) -> dict[str, str]:
         return {self.node: stack.start_script(self.daemon) or ""}
@@ -216,11 +223,18 @@ class ServiceKill(OneShot, OnNode):
             raise FaultError(f"{error.message} (it may have restarted too quickly to be observed)") from error
         return {"port": port, "closed_after_s": round(waited, 3)}
 
+    def claims(self, topology: Topology) -> frozenset[Claim]:
+        """Return the application if the stack only moves addresses. Other stacks restart it themselves."""
+        daemon = topology.services[self.service].daemon
+        stays_down = topology.stack.moves_addresses_only
+        return frozenset({_killed(UnitOf(self.node, daemon.name))} if daemon and stays_down else ())
+
+    def restores(self, topology: Topology) -> list[Part]:
+        return [PowerOf(self.node)] if self.claims(topology) else []
+
     def heal(self, cluster: ClusterHandle) -> None:
-        """Restart the application if the stack only moves addresses. Other stacks restart it themselves."""
-        if cluster.topology.stack.moves_addresses_only and prepare_for_heal(cluster, self.node):
-            cluster.stack.start_daemon(self.node, service_daemon(cluster, self.service).name)
-        cluster.backend.undo.recheck(cluster, self, self.node, self.service)
+        if not self.claims(cluster.topology):
+            cluster.backend.undo.recheck(cluster, self, self.node, self.service)
 
     def undo_scripts(self, cluster: ClusterHandle, stack: AttachedStack) -> dict[str, str]:
         daemon = service_daemon(cluster, self.service).name
@@ -228,6 +242,6 @@ class ServiceKill(OneShot, OnNode):
         return {self.node: f"{start} || exit; {recheck_script(stack, self.service, self.node)}"}
 
     def confirm_healed(self, cluster: ClusterHandle) -> dict[str, Any]:
-        # "its start": ``heal`` started the application.
+        # "its start": healing started the application.
         is_started = cluster.topology.stack.moves_addresses_only
         return {"healed_by": "its start" if is_started else "nothing: left to the cluster"}

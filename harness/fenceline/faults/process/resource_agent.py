@@ -124,8 +124,9 @@ exec $copy "$@"
 
     def heal(self, cluster: ClusterHandle) -> None:
         super().heal(cluster)
-        with contextlib.suppress(FencelineError):  # the cluster retries a failed resource only after a cleanup
-            cluster.stack.cleanup()
+        if cluster.topology.stack.manages_resources:  # any other stack would only forget its moves and standbys
+            with contextlib.suppress(FencelineError):  # the cluster retries a failed resource only after a cleanup
+                cluster.stack.cleanup()
 
     def _confirm_undone(self, cluster: ClusterHandle) -> dict[str, Any]:
         status, _ = self._probe(cluster)
@@ -270,7 +271,7 @@ class MountBusy(GuestFault):
     needs: ClassVar[tuple[str, ...]] = ("mount {service}",)
 
     def claims(self, topology: Topology) -> frozenset[Claim]:
-        return frozenset({guest_claim(f"the mount of {self.service}", self.node)})
+        return frozenset({guest_claim(f"the mount of {self.service}", self.node, ends_with_power=True)})
 
     def _mountpoint(self, cluster: ClusterHandle) -> str:
         settings = cluster.topology.services.get(self.service)

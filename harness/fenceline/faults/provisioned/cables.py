@@ -3,12 +3,13 @@
 from __future__ import annotations
 
 import itertools
-from collections.abc import Callable, Sequence
+from collections.abc import Sequence
 from dataclasses import dataclass
 from typing import Any
 
 from fenceline.core.errors import FaultError, Timeout
 from fenceline.faults.base import is_event
+from fenceline.faults.claims import CableOf
 from fenceline.faults.cluster_handle import ClusterHandle
 from fenceline.model.event import EVENT_TYPES
 
@@ -24,7 +25,6 @@ class FabricCables:
     table: str
     node: str
     networks: Sequence[str]
-    stays_cut: Callable[[str], bool]
 
     def switch(self, cluster: ClusterHandle, is_down: bool) -> None:
         for link in map(cluster.hardware(self.node).link, self.networks):
@@ -71,17 +71,10 @@ class FabricCables:
         return {"arp": arp, "down_s": round(down_s, 3), "up_s": round(up_s, 3)}
 
     def heal(self, cluster: ClusterHandle) -> None:
-        # Skip unknown names: injection refused them, so nothing was cut.
-        connected = cluster.topology.networks_of(self.node) if self.node in cluster.topology.nodes else ()
-        for network in self.networks:
-            if network in connected and not self.stays_cut(network):
-                cluster.hardware(self.node).link(network).up()
+        cluster.faults.state.restore(CableOf(self.node, network) for network in self.networks)
 
     def confirm_healed(self, cluster: ClusterHandle) -> dict[str, Any]:
-        topology = cluster.topology
-        if self.node not in topology.nodes or not set(self.networks) <= set(topology.networks_of(self.node)):
-            return {"links": "unchanged: the node or the network does not exist"}
-        networks = [network for network in self.networks if not self.stays_cut(network)]
+        networks = [name for name in self.networks if not cluster.faults.state.holder_of(CableOf(self.node, name))]
         down = [network for network in networks if not cluster.hardware(self.node).link(network).is_up()]
         if down:
             raise FaultError(f"the cables of {self.node} in {', '.join(down)} are still unplugged")

@@ -6,8 +6,9 @@ from dataclasses import dataclass
 from typing import Any
 
 from fenceline.core.errors import FaultError, FencelineError
+from fenceline.faults.boot import wait_until_booted
 from fenceline.faults.cluster_handle import ClusterHandle
-from fenceline.faults.node import GuestFault, MachineFault, confirm_silent, switch_on, wait_for_tick, wait_until_booted
+from fenceline.faults.node import GuestFault, MachineFault, confirm_silent, wait_for_tick
 from fenceline.machines.protocol import Power
 
 # Limits the CPU time of real-time tasks (95 % by default; -1 means no limit). Some kernels lack this file, or do not
@@ -179,16 +180,12 @@ class _Cpu(MachineFault):
         return {"agent": "not scheduled for 0.8 s"}
 
     def heal(self, cluster: ClusterHandle) -> None:
-        if cluster.machine(self.node).power() is Power.OFF:
-            switch_on(cluster, self.node)
-        else:
-            wait_for_tick(cluster, self.node, self.seconds + cluster.boot_deadline)
-            wait_until_booted(cluster, self.node)
-            cluster.session(self.node).run(
-                # Restore the kernel's default: real-time tasks get 950 ms of every second.
-                f'[ "$(cat {RT_LIMIT} 2>/dev/null)" != -1 ] || echo 950000 > {RT_LIMIT}',
-                within=30,
-            )
+        wait_for_tick(cluster, self.node, self.seconds + cluster.boot_deadline)
+        wait_until_booted(cluster, self.node)
+        # Restore the kernel's default: real-time tasks get 950 ms of every second.
+        cluster.session(self.node).run(
+            f'[ "$(cat {RT_LIMIT} 2>/dev/null)" != -1 ] || echo 950000 > {RT_LIMIT}', within=30
+        )
 
 
 class StressLoads:

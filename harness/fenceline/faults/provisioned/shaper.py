@@ -5,9 +5,10 @@ from __future__ import annotations
 from typing import Literal
 
 from fenceline.core.errors import FaultError, HostError
+from fenceline.faults.boot import is_up_after_boot
 from fenceline.faults.cluster_handle import ClusterHandle
-from fenceline.faults.node import is_up_after_boot
 from fenceline.machines.network.packets import Shaping
+from fenceline.machines.protocol import Power
 from fenceline.model.addressing import device
 
 
@@ -32,8 +33,10 @@ class FabricShaper:
         )
 
     def remove(self, cluster: ClusterHandle, node: str, network: str) -> None:
+        if cluster.machine(node).power() is Power.PAUSED and not self.location(cluster, node, network):
+            raise FaultError(f"netem is inside {node}, which is paused")
         cluster.fabric.unshape(node, network, "netem")
-        # A machine that is off, hung or rebooted loses its netem settings anyway.
+        # A machine that is off or rebooted loses its netem settings anyway.
         if is_up_after_boot(cluster, node):
             interface = device(cluster.topology, node, network)
             cluster.session(node).run(

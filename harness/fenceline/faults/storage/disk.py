@@ -6,7 +6,7 @@ array.
 
 from __future__ import annotations
 
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from typing import TYPE_CHECKING, Annotated, Any, ClassVar
 
 from fenceline.core.errors import FaultError
@@ -14,7 +14,6 @@ from fenceline.faults.base import OnCluster, fault
 from fenceline.faults.claims import Claim
 from fenceline.faults.parameters import Choice, Count, Lun, Seconds
 from fenceline.faults.step_text import StepText
-from fenceline.machines.protocol import Power
 from fenceline.model import common_impacts
 from fenceline.model.impact import Impact
 from fenceline.storage.device_mapper import DMSETUP, device, find_disk, mapping, swap_table_command
@@ -76,17 +75,8 @@ class _DiskFault(OnCluster):
             f"{find_disk(number)}; M={device(self.lun)}; N=$(blockdev --getsz $D)\n{script}", within=60, check=check
         )
 
-    def _check_has_no_fault(self, cluster: ClusterHandle) -> None:
-        output = self._run(cluster, f"{DMSETUP} table {mapping(self.lun)}; cat /sys/block/${{D##*/}}/dev").out
-        table, disk_number = output.splitlines()
-        if table.split()[2:4] != ["linear", disk_number]:  # a healthy table is "0 SECTORS linear MAJOR:MINOR 0"
-            raise FaultError(f"the disk behind {self.lun} already has a fault ({table}): heal it first")
-
     def heal(self, cluster: ClusterHandle) -> None:
-        host = cluster.topology.storage.iscsi.target
-        if cluster.machine(host).power() is not Power.ON:
-            return  # it will boot with a healthy disk
-        cluster.session(host).wait(cluster.boot_deadline)
+        cluster.session(cluster.topology.storage.iscsi.target).wait(cluster.boot_deadline)
         self._run(cluster, self._undo_command())
 
     def _undo_command(self) -> str:
@@ -138,7 +128,6 @@ class DiskErrors(_DiskFault):
     )
 
     def inject(self, cluster: ClusterHandle) -> None:
-        self._check_has_no_fault(cluster)
         # dm-flakey is up for 0 s and down for 1 s in turn. Without a feature flag, all I/O fails while it is down.
         table = f"0 $N flakey $D 0 0 1{_FLAKEY_FEATURES[self.what]}"
         self._run(cluster, f"modprobe dm-flakey && {swap_table_command(self.lun, table)}")
@@ -219,7 +208,6 @@ class DiskDelay(_DiskFault):
         return common_impacts.disk_delayed(topology, common_impacts.services_on(topology, self.lun), self.delay)
 
     def inject(self, cluster: ClusterHandle) -> None:
-        self._check_has_no_fault(cluster)
         self._run(
             cluster, "modprobe dm-delay && " + swap_table_command(self.lun, f"0 $N delay $D 0 {self.delay * 1000:.0f}")
         )
@@ -266,10 +254,10 @@ class WriteCacheLies(_DiskFault):
     def claims(self, topology: Topology) -> frozenset[Claim]:
         # One kernel module provides the RAM disks of all caches, and healing unloads it.
         iscsi = topology.storage.iscsi
-        return super().claims(topology) | {Claim("the memory disks of the target", iscsi.target if iscsi else None)}
+        claims = super().claims(topology) | {Claim("the memory disks of the target", iscsi.target if iscsi else None)}
+        return frozenset(replace(claim, ends_with_power=True) for claim in claims)
 
     def inject(self, cluster: ClusterHandle) -> None:
-        self._check_has_no_fault(cluster)
         number = lun_number(cluster, self.lun)
         largest_lun_kib = max(lun.size for lun in cluster.topology.storage.iscsi.luns) // 1024
         # Add room for the snapshot's metadata. Memory is only allocated when it is written.

@@ -12,9 +12,10 @@ from typing import TYPE_CHECKING, Any, ClassVar
 
 from fenceline.core.errors import CommandIgnored, FaultError, FencelineError
 from fenceline.faults.base import OnCluster, OnNode, fault, is_event, wait_for_event, wait_for_reaction
+from fenceline.faults.boot import has_rebooted_during, is_up_after_boot
 from fenceline.faults.claims import Claim, OneShot, guest_claim
 from fenceline.faults.network.bridge_rule import DropsPackets
-from fenceline.faults.node import has_rebooted_during, is_up_after_boot, lost_power_since
+from fenceline.faults.node import lost_power_since
 from fenceline.faults.parameters import DrbdResource
 from fenceline.faults.step_text import StepText
 from fenceline.model import common_impacts

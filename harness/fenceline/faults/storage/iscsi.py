@@ -7,8 +7,9 @@ from typing import TYPE_CHECKING, Any, ClassVar
 
 from fenceline.core.errors import FaultError
 from fenceline.faults.base import OnCluster, fault, is_event, wait_for_event, wait_for_reaction
+from fenceline.faults.boot import is_up_after_boot
 from fenceline.faults.claims import Claim, OneShot
-from fenceline.faults.node import GuestFault, is_up_after_boot, lost_power_since
+from fenceline.faults.node import GuestFault, lost_power_since
 from fenceline.faults.step_text import StepText
 from fenceline.model import common_impacts
 from fenceline.model.event import PoweredOff

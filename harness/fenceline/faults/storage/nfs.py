@@ -8,9 +8,9 @@ from typing import TYPE_CHECKING, Annotated, Any, ClassVar
 
 from fenceline.core.errors import FaultError, FencelineError
 from fenceline.faults.base import OnCluster, TimeLimited, fault
+from fenceline.faults.boot import has_rebooted_during, is_up_after_boot
 from fenceline.faults.claims import Claim
 from fenceline.faults.network.bridge_rule import BridgeRule
-from fenceline.faults.node import has_rebooted_during, is_up_after_boot
 from fenceline.faults.parameters import Seconds
 from fenceline.faults.process.hang import process_ages
 from fenceline.faults.step_text import StepText

@@ -185,7 +185,7 @@ class ReservationLost(_ReservationFault):
         return self._confirm_not_reserved(cluster)
 
     def _was_reserved(self, cluster: ClusterHandle) -> bool:
-        return any(active.fault.lun == self.lun for active in cluster.faults.active_by_name(LunReserved.name))
+        return any(active.fault == LunReserved(self.lun) for active in cluster.faults.active_by_name(LunReserved.name))
 
     def heal(self, cluster: ClusterHandle) -> None:
         if self._was_reserved(cluster):

@@ -7,8 +7,9 @@ from typing import TYPE_CHECKING, Annotated, Any, ClassVar
 
 from fenceline.core.errors import FaultError
 from fenceline.faults.base import fault
+from fenceline.faults.boot import wait_until_booted
 from fenceline.faults.claims import Claim, guest_claim
-from fenceline.faults.node import GuestFault, is_up_after_boot, lost_power_since
+from fenceline.faults.node import GuestFault, lost_power_since
 from fenceline.faults.parameters import Service
 from fenceline.faults.step_text import StepText
 from fenceline.model.impact import Impact
@@ -50,7 +51,11 @@ class DiskVanishes(GuestFault):
         return None if has_disk else f"{self.service} has neither a LUN nor a local disk; DRBD has drbd-disk-failure"
 
     def claims(self, topology: Topology) -> frozenset[Claim]:
-        return frozenset({guest_claim(f"the data disk of {self.service}", self.node)})
+        # A scan or a new login brings back all LUNs, and a reset all local disks.
+        return frozenset({guest_claim("the iSCSI session" if self._lun(topology) else "the data disks", self.node)})
+
+    def is_healed_by_reset(self, topology: Topology) -> bool:
+        return not self._lun(topology)
 
     def impact(self, topology: Topology) -> Impact:
         """Return the impact. The service cannot run there, and its stop may fail."""
@@ -79,7 +84,8 @@ class DiskVanishes(GuestFault):
 
     def heal(self, cluster: ClusterHandle) -> None:
         # A file system that has lost its disk stays read-only, and only the boot mounts a local disk.
-        if not self._lun(cluster.topology) and is_up_after_boot(cluster, self.node) and not self._is_readable(cluster):
+        wait_until_booted(cluster, self.node)
+        if self.is_healed_by_reset(cluster.topology) and not self._is_readable(cluster):
             cluster.machine(self.node).reset()
         super().heal(cluster)
 

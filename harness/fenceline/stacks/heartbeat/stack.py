@@ -113,10 +113,6 @@ class HeartbeatStack(SessionStack):
             if config.auto_failback(self.topology):
                 self.command([f"{_TOOLS}/hb_takeover", "local"], node=node)
 
-    def start_daemon(self, node: str, daemon: str) -> None:
-        """Start the heartbeat unit, which includes all its daemons."""
-        self._sessions[node].run(["systemctl", "start", "heartbeat.service"], within=60)
-
     def cleanup(self) -> None:
         """Forget moves and standbys. Heartbeat itself keeps no record of failures."""
         self._moved.clear()

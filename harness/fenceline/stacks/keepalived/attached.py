@@ -71,7 +71,7 @@ class AttachedKeepalived(SessionStack):
         )
 
     def start_daemon(self, node: str, daemon: str) -> None:
-        """Start keepalived or an application on ``node``, unless it runs."""
+        """Start an application on ``node``, unless it runs."""
         if (script := self.start_script(daemon)) is None:
             raise ClusterError(f"the command that starts {daemon} is unknown")
         self._sessions[node].run(script, within=60)

@@ -97,7 +97,7 @@ class OwnKeepalived(KeepalivedStack):
         return target is not None and vip in self._status(target).addresses
 
     def start_daemon(self, node: str, daemon: str) -> None:
-        """Start keepalived, or the unit of an application."""
+        """Start the unit of an application."""
         self._systemctl(node, "start", daemon.removeprefix("systemd:"))
 
     def _systemctl(self, node: str, action: str, unit: str) -> None:

@@ -159,10 +159,7 @@ class KeepalivedStack(SessionStack):
         return target is not None and self._status(target).vrrp.get(service) == "MASTER"
 
     def start_daemon(self, node: str, daemon: str) -> None:
-        """Start the keepalived unit, or start a proxy with the same command as at boot."""
-        if daemon == "keepalived":
-            self._sessions[node].run(["systemctl", "start", "keepalived.service"], within=60)
-            return
+        """Start a proxy with the same command as at boot."""
         for name, service in self.topology.services.items():
             if service.daemon and service.daemon.name == daemon:
                 pid = f"$(cat {config.RUN_DIRECTORY}/{daemon}-{name}.pid)"

@@ -375,11 +375,6 @@ class PacemakerStack(SessionStack):
             ]
         )
 
-    def start_daemon(self, node: str, daemon: str) -> None:
-        """Start all units of the cluster software, because Pacemaker and corosync-qdevice stop when Corosync does."""
-        units = [f"{unit}.service" for unit in self.topology.stack.units(self.topology)]
-        self._sessions[node].run(["systemctl", "start", *units], within=60)
-
     def property(self, name: str, node: str | None = None) -> str | None:
         """Return the cluster property ``name``, or None if it is not set. With ``node``, read that node's local CIB."""
         local = ["--local"] if node else []

@@ -1,4 +1,4 @@
-"""What test_claims.py shares with other tests."""
+"""What test_state.py shares with other tests."""
 
 from __future__ import annotations
 

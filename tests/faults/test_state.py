@@ -12,30 +12,19 @@ import pytest
 from fenceline.core.clock import HOST_CLOCK
 from fenceline.core.errors import FaultError, FencelineError
 from fenceline.faults import FAULTS, ActiveFault, FaultControl, make_fault
-from fenceline.faults.claims import Claim, ClaimTracker, OneShot, claims_of
+from fenceline.faults.claims import Claim, claims_of
+from fenceline.faults.state import FaultState
 from fenceline.fencing.bmc import BmcMode
+from fenceline.machines.protocol import Power
+from fenceline.model.event import Restored, events_of
 from fenceline.model.load import load_topology
 from tests.clocks import FakeClock
 from tests.fakes import make_cluster
-from tests.faults.claims_helpers import EXAMPLES, REAL
+from tests.faults.state_helpers import EXAMPLES, REAL
 
 
 def test_every_fault_has_an_example():
     assert sorted(EXAMPLES) == REAL
-
-
-def shared_state(cluster) -> dict:
-    """Return the state of the fakes that one fault could undo for another."""
-    return {
-        "cut": {node: sorted(machine.cut) for node, machine in cluster.machines.items()},
-        "power": {node: str(machine.state) for node, machine in cluster.machines.items()},
-        "tables": sorted(cluster.tables),
-        "devices": {node: cluster.bmcs.mode(node) for node in cluster.machines},
-        "moves": dict(cluster.stack.moves),
-        "properties": dict(cluster.stack.properties),
-        "standbys": sorted(cluster.stack.standbys),
-        "units": sorted(cluster.pdus.dead),
-    }
 
 
 @pytest.fixture
@@ -70,51 +59,8 @@ def make(tmp_path, monkeypatch):
         context.__exit__(None, None, None)
 
 
-PAIRS = [
-    (name, topology, first, second)
-    for name, (topology, first, other) in sorted(EXAMPLES.items())
-    for second in ([first] if other is None else [first, other])
-]
-
-
-@pytest.mark.parametrize(
-    ("name", "topology", "first", "second"), PAIRS, ids=[f"{name}-{number}" for number, (name, *_) in enumerate(PAIRS)]
-)
-def test_repeated_fault_is_refused_or_heals_independently(make, name, topology, first, second):
-    cluster = make(topology)
-    first_fault, second_fault = make_fault(name, **first), make_fault(name, **second)
-    refusal = ClaimTracker(cluster.topology, [active_of(first_fault)], list, HOST_CLOCK).conflict(second_fault)
-    if refusal is not None:
-        assert re.fullmatch(rf"fault 1 \({name}\) already holds the? ?.+: heal it first", refusal), refusal
-        return
-    if isinstance(first_fault, OneShot):
-        assert heal_only_restarts(first_fault, make, topology)
-        return
-    # After the first is healed, the state equals that with only the second.
-    alone = make(topology)
-    alone.faults.inject(make_fault(name, **second))
-    cluster.faults.heal_me = cluster.faults.inject(first_fault)
-    cluster.faults.inject(second_fault)
-    cluster.faults.heal(cluster.faults.heal_me)
-    assert shared_state(cluster) == shared_state(alone)
-    assert shared_state(alone) != shared_state(make(topology)), (
-        "the fakes do not show what this fault does: refuse it, or teach them"
-    )
-    for active in list(cluster.faults.active):
-        cluster.faults.heal(active)
-    assert shared_state(cluster) == shared_state(make(topology))
-
-
 def active_of(fault, clock=HOST_CLOCK):
     return ActiveFault(1, fault, 0, clock.now_ns())
-
-
-def heal_only_restarts(fault, make, topology) -> bool:
-    """Return whether healing a fault at most restarts what it killed."""
-    cluster = make(topology)
-    before = shared_state(cluster)
-    fault.heal(cluster)
-    return shared_state(cluster) == before and all(call.startswith("start_daemon") for call in cluster.stack.calls)
 
 
 @pytest.mark.parametrize(
@@ -225,14 +171,88 @@ def test_cable_stays_unplugged_until_the_last_cut_is_healed(make, order):
         assert out == set().union(*(wanted[item] for item in left))
 
 
-def test_heal_event_names_the_remaining_holder(make):
+def inject(cluster, name, **parameters):
+    return cluster.faults.inject(make_fault(name, **parameters))
+
+
+def started_units(cluster, node) -> list[str]:
+    commands = cluster.sessions[node].commands
+    return [unit for command in commands if command[:3] == ["systemctl", "--no-block", "start"] for unit in command[3:]]
+
+
+def test_units_are_left_to_the_fault_that_keeps_them_stopped(make):
+    cluster = make("pgsql-patroni")
+    node = cluster.topology.cluster_nodes[0]
+    stop, etcd = inject(cluster, "software-stop", nodes=node), inject(cluster, "etcd-lost")
+    cluster.faults.heal(stop)
+    assert cluster.log.events()[-1].data["evidence"] == {"left_to": [f"{etcd.id} (etcd-lost)"]}
+    assert started_units(cluster, node) == []
+    cluster.faults.heal(etcd)
+    assert started_units(cluster, node) == ["etcd", "patroni"]
+
+
+def test_boot_that_would_end_a_fault_is_refused(make):
     cluster = make("web-iscsi")
-    first, second = (
-        cluster.faults.inject(make_fault("network-cut", node="rs-01", networks=networks))
-        for networks in ("heartbeat", "heartbeat,service")
-    )
-    cluster.faults.heal(first)
-    assert cluster.log.events()[-1].data["evidence"] == {"left_to": [f"{second.id} (network-cut)"]}
+    inject(cluster, "software-stop", nodes="rs-02")
+    refusal = "a boot of rs-02 would end fault 1 (software-stop): heal it first"
+    assert cluster.faults.refusal_reason(make_fault("reboot", node="rs-02")) == refusal
+    cut = inject(cluster, "power-off", node="rs-02")
+    for switch_on in (lambda: cluster.faults.heal(cut), lambda: cut.fault.heal_untracked(cluster, "rs-02")):
+        with pytest.raises(FaultError, match=re.escape(refusal)):
+            switch_on()
+    assert cluster.machines["rs-02"].state is Power.OFF
+    assert cluster.faults.heal_all() == [] and cluster.is_running("rs-02")
+
+
+@pytest.mark.parametrize("is_restarted", [False, True])
+def test_fencing_is_observed_and_not_undone(make, is_restarted):
+    cluster = make("web-iscsi")
+    inject(cluster, "software-stop", nodes="rs-02")
+    hang = inject(cluster, "hang", node="rs-02")
+    machine, commands = cluster.machines["rs-02"], cluster.sessions["rs-02"].commands
+    (machine.reset if is_restarted else machine.power_off)("fence")
+    commands.clear()
+    cluster.faults.heal(hang)
+    assert machine.calls == ["pause", "power_off fence", "start"] and commands == []
+
+
+@pytest.mark.parametrize(("name", "state"), [("power-off", "off"), ("hang", "paused")])
+def test_healing_that_needs_a_machine_is_refused_while_it_is_down(make, name, state):
+    cluster = make("web-iscsi")
+    full = inject(cluster, "disk-full", node="rs-02")
+    inject(cluster, name, node="rs-02")
+    with pytest.raises(FaultError, match=rf"fault 2 \({name}\) keeps rs-02 {state}: heal it first"):
+        cluster.faults.heal(full)
+    assert not full.should_end and not cluster.is_running("rs-02")
+
+
+def test_step_may_start_a_component_by_name(make):
+    cluster = make("web-iscsi")
+    inject(cluster, "software-stop", nodes="rs-02")
+    assert FAULTS["component-stop"].heal_untracked(cluster, node="rs-02", component="corosync")
+    assert started_units(cluster, "rs-02") == ["corosync"]
+    assert [event.part for event in events_of(Restored, cluster.log.events())] == ["the unit corosync of rs-02"]
+
+
+@pytest.mark.parametrize(
+    ("topology", "first", "second"),
+    [
+        ("web-iscsi", ("expected-votes", {"votes": 3}), ("corosync-reload", {})),
+        ("web-iscsi", ("disk-vanishes", {"node": "rs-01", "service": "web"}), ("session-logout", {"node": "rs-01"})),
+        ("web-iscsi-sbd", ("fence-watchdog-dead", {"node": "rs-01"}), ("software-stop", {"nodes": "rs-01"})),
+        ("web-upgrade", ("disk-full", {"node": "rs-01"}), ("upgrade", {"node": "rs-01"})),
+        ("web-nfs-heartbeat", ("standby", {"node": "node1"}), ("move", {"service": "web", "node": "node2"})),
+        (
+            "haproxy-keepalived",
+            ("daemon-hang", {"node": "lb1", "daemon": "haproxy"}),
+            ("service-hang", {"node": "lb1", "service": "web"}),
+        ),
+    ],
+)
+def test_fault_that_would_end_another_as_a_side_effect_is_refused(make, topology, first, second):
+    cluster = make(topology)
+    cluster.faults.active.append(active_of(make_fault(first[0], **first[1]), cluster.clock))
+    assert cluster.faults.refusal_reason(make_fault(second[0], **second[1])).endswith("heal it first")
 
 
 def test_restart_releases_the_power_claim(make):
@@ -282,8 +302,8 @@ def test_default_claim_refuses_an_identical_fault():
     assert claims_of(Plain("a"), topology) == claims_of(Plain("a"), topology) != claims_of(Plain("b"), topology)
 
 
-def test_claim_is_shared_only_if_both_faults_share_it():
-    topology = load_topology("web-iscsi")
+def test_claim_is_shared_only_if_both_faults_share_it(make):
+    cluster = make("web-iscsi")
 
     class Mine:
         name = "mine"
@@ -300,7 +320,7 @@ def test_claim_is_shared_only_if_both_faults_share_it():
         (False, True, True),
         (False, False, True),
     ):
-        claims = ClaimTracker(topology, [active_of(Mine(second_shares))], list, HOST_CLOCK)
+        claims = FaultState(cluster, [active_of(Mine(second_shares))])
         assert (claims.conflict(Mine(first_shares)) is not None) is refused
 
 

@@ -1,0 +1,139 @@
+"""Run sixty pairs of faults that share a node on real guests, and heal each pair in a drawn order.
+
+    python -m benchmarks.fault_pairs [--count N] [--again]
+
+The pairs are drawn with a fixed seed, and run as chaos episodes in virtual time. In a third of them, the healing of
+one fault concerns a unit that the other one claims, and in another third the power or a cable. Each result is appended
+to release/fault_pairs.jsonl with its commit. Commit that file: the next call continues from it.
+
+exit status: 0 all pairs have run and passed; 1 otherwise.
+"""
+
+from __future__ import annotations
+
+import argparse
+import json
+import random
+import subprocess
+import sys
+from collections import Counter
+from collections.abc import Iterator
+from dataclasses import asdict
+from itertools import permutations
+from pathlib import Path
+from types import SimpleNamespace
+from typing import Any, cast
+
+from fenceline.chaos.local_runner import episode_runner
+from fenceline.chaos.schedule import Action, Schedule
+from fenceline.core.clock import HOST_CLOCK
+from fenceline.core.project import current_project
+from fenceline.faults import FAULTS, ActiveFault, Fault
+from fenceline.faults.claims import PowerOf, UnitOf, claims_of
+from fenceline.faults.samples import RoleMap, chaos_samples, fault_from_sample
+from fenceline.faults.state import FaultState
+from fenceline.model.load import load_topology
+from fenceline.model.topology import Topology
+from fenceline.model.verdict import Verdict
+from fenceline.observe.log import EventLog
+
+ROOT = Path(__file__).resolve().parents[1]
+RESULTS, OUTPUT = ROOT / "release/fault_pairs.jsonl", ROOT / "reports/fault-pairs"
+SEED = 86
+#: For each topology, the number of pairs that share a unit, another part, and only the node.
+TOPOLOGIES = {
+    "web-iscsi": (10, 7, 7),
+    "haproxy-keepalived": (2, 4, 4),
+    "pgsql-patroni": (0, 3, 3),
+    "ledger-drbd": (4, 3, 3),
+    "web-nfs-heartbeat": (4, 3, 3),
+}
+#: Seconds from the start to each injection, and each fault's duration if the first or the second is healed first.
+_INJECTIONS_S, _DURATIONS_S = (1, 11), ((20, 25), (35, 10))
+_LENGTH_S = 60
+
+
+def faults_on_standby(topology: Topology) -> list[Fault]:
+    """Return the faults of chaos campaigns that target the standby. Most leave it running for a second fault."""
+    active, standby, *others = topology.preferred_nodes(RoleMap(topology).service)
+    faults = (
+        fault_from_sample(role_map, name, sample)
+        for name, cls in sorted(FAULTS.items())
+        if not getattr(cls, "on_serving_node", None)
+        for sample in chaos_samples(cls)
+        for role_map in (RoleMap(topology), RoleMap(topology, (standby, active, *others)))
+    )
+    return [fault for fault in dict.fromkeys(faults) if fault and fault.targets == (standby,)]
+
+
+def possible_pairs(topology: Topology) -> Iterator[tuple[tuple[Fault, Fault], str]]:
+    """Yield the pairs that can overlap, each with what they share: "unit", "part" (another one) or "node"."""
+    cluster = cast(Any, SimpleNamespace(topology=topology, log=EventLog(), clock=HOST_CLOCK))
+    for first, second in permutations(faults_on_standby(topology), 2):
+        actives = [ActiveFault(1, fault, 0, HOST_CLOCK.now_ns()) for fault in (first, second)]
+        claimed = [{claim.resource for claim in claims_of(fault, topology)} for fault in (first, second)]
+        state = FaultState(cluster, actives[:1])
+        if PowerOf(first.targets[0]) not in claimed[0] and not state.conflict(second):
+            shared = state.parts_of(actives[0]) & claimed[1] | state.parts_of(actives[1]) & claimed[0]
+            has_unit = any(isinstance(part, UnitOf) for part in shared)
+            yield (first, second), "unit" if has_unit else "part" if shared else "node"
+
+
+def schedules() -> Iterator[Schedule]:
+    """Yield the sixty schedules."""
+    rng = random.Random(SEED)
+    for name, counts in TOPOLOGIES.items():
+        pairs = list(possible_pairs(load_topology(name)))
+        for wanted, count in zip(("unit", "part", "node"), counts, strict=True):
+            for pair in rng.sample([pair for pair, shared in pairs if shared == wanted], count):
+                actions = (
+                    Action.model_validate({"fault": fault.name, "with": asdict(fault), "at": at_s, "for": duration_s})
+                    for fault, at_s, duration_s in zip(pair, _INJECTIONS_S, rng.choice(_DURATIONS_S), strict=True)
+                )
+                yield Schedule(topology=name, driver="virtual", seed=SEED, length=_LENGTH_S, actions=tuple(actions))
+
+
+def read_results() -> dict[str, dict]:
+    """Return the latest result of each schedule, by its key."""
+    lines = RESULTS.read_text().splitlines() if RESULTS.exists() else []
+    return {result["key"]: result for result in map(json.loads, lines)}
+
+
+def run_pairs(remaining: list[Schedule]) -> None:
+    """Run the schedules, and record each result at once."""
+    commit = subprocess.check_output(["git", "rev-parse", "--short=8", "HEAD"], cwd=ROOT, text=True).strip()
+    OUTPUT.mkdir(parents=True, exist_ok=True)
+    with episode_runner(OUTPUT, current_project(), "virtual", None, None, lambda line: None) as runner:
+        runner.uses_templates, runner.writes_viewer_on_pass = True, False
+        for schedule in remaining:
+            outcome = runner.run(schedule, "benchmarks.fault_pairs")
+            actions = list(map(str, schedule.actions))
+            result = {"key": schedule.key, "commit": commit, "topology": schedule.topology, "actions": actions}
+            verdict = {"confirmed": outcome.confirmed, "verdict": outcome.verdict, "reason": outcome.reason}
+            with RESULTS.open("a") as file:
+                print(json.dumps(result | verdict), file=file)
+            print(f"{outcome.verdict}: {'; '.join(actions)}\n  {outcome.reason}\n  {outcome.folder}", flush=True)
+
+
+def main() -> int:
+    """Run the pairs that have no result yet, and print a summary."""
+    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
+    parser.add_argument("--count", type=int, metavar="N", help="run at most N pairs")
+    parser.add_argument("--again", action="store_true", help="also repeat the pairs that did not pass")
+    options = parser.parse_args()
+    drawn = list(schedules())
+    done = {key for key, result in read_results().items() if result["verdict"] == Verdict.PASS or not options.again}
+    try:
+        run_pairs([schedule for schedule in drawn if schedule.key not in done][: options.count])
+    except KeyboardInterrupt:
+        print("interrupted; these are the results so far")
+    recorded = read_results()
+    results = [recorded[schedule.key] for schedule in drawn if schedule.key in recorded]
+    verdicts = Counter(result["verdict"] for result in results)
+    overlapping = sum(result["confirmed"] == 2 for result in results)
+    print(f"{len(results)} of {len(drawn)} pairs have run, {overlapping} with both faults confirmed: {dict(verdicts)}")
+    return int(verdicts[Verdict.PASS] < len(drawn))
+
+
+if __name__ == "__main__":
+    sys.exit(main())
