@@ -13,6 +13,7 @@ from fenceline.core.clock import HOST_CLOCK
 from fenceline.core.errors import FaultError, FencelineError
 from fenceline.faults import FAULTS, ActiveFault, FaultControl, make_fault
 from fenceline.faults.claims import Claim, claims_of
+from fenceline.faults.provisioned.cables import FabricCables
 from fenceline.faults.state import FaultState
 from fenceline.fencing.bmc import BmcMode
 from fenceline.machines.protocol import Power
@@ -339,3 +340,21 @@ def test_failed_heal_keeps_the_claims(make, monkeypatch):
     cluster.faults.heal(cut)
     assert cluster.faults.refusal_reason(make_fault("network-cut", node="rs-01", networks="heartbeat")) is None
     assert isinstance(cluster.faults, FaultControl)
+
+
+def test_healed_cable_need_not_answer_while_its_interface_is_down(make):
+    cluster = make("web-iscsi")
+    inject(cluster, "interface-down", node="rs-01", networks="heartbeat")
+    cluster.fabric.arp = set()
+    assert FabricCables("", "rs-01", ["heartbeat"]).confirm_healed(cluster)["left_out"] == ["heartbeat"]
+
+
+@pytest.mark.xfail(strict=True, reason="a kill claims its unit until it is healed, even if systemd has restarted it")
+def test_kill_that_systemd_has_repaired_does_not_keep_the_unit_stopped(make):
+    cluster = make("redis-sentinel")  # its unit has Restart=always
+    node = cluster.topology.cluster_nodes[0]
+    cluster.faults.active.append(
+        active_of(make_fault("daemon-kill", node=node, daemon="redis-sentinel"), cluster.clock)
+    )
+    cluster.faults.heal(inject(cluster, "software-stop", nodes=node))
+    assert "redis-sentinel" in started_units(cluster, node)

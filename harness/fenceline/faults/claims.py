@@ -101,6 +101,11 @@ def guest_claim(resource: str, node: str, ends_with_power: bool = False) -> Clai
     return Claim(f"{resource} of {node}", node, ends_with_power=ends_with_power)
 
 
+def interface_claim(node: str, network: str) -> Claim:
+    """Return the claim on a guest's interface in a network."""
+    return guest_claim(f"the interface in {network}", node)
+
+
 def software_units(topology: Topology, node: str) -> list[UnitOf]:
     """Return the units of a node's cluster software, in start order."""
     names = topology.stack.remote_units if node in topology.nodes_with("remote") else topology.stack.units(topology)

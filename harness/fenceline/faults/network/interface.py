@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, Annotated, Any, ClassVar
 from fenceline.core.errors import FaultError
 from fenceline.faults.base import fault
 from fenceline.faults.boot import wait_until_booted
-from fenceline.faults.claims import Claim, guest_claim
+from fenceline.faults.claims import Claim, interface_claim
 from fenceline.faults.network.cables import NetworkCut
 from fenceline.faults.parameters import Choice
 from fenceline.faults.step_text import StepText
@@ -50,7 +50,7 @@ class InterfaceDown(NetworkCut):
     )
 
     def claims(self, topology: Topology) -> frozenset[Claim]:
-        return frozenset(guest_claim(f"the interface in {network}", self.node) for network in self.networks)
+        return frozenset(interface_claim(self.node, network) for network in self.networks)
 
     def healed_inside(self, topology: Topology) -> tuple[str, ...]:
         return self.targets

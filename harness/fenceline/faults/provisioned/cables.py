@@ -9,7 +9,7 @@ from typing import Any
 
 from fenceline.core.errors import FaultError, Timeout
 from fenceline.faults.base import is_event
-from fenceline.faults.claims import CableOf
+from fenceline.faults.claims import CableOf, interface_claim
 from fenceline.faults.cluster_handle import ClusterHandle
 from fenceline.model.event import EVENT_TYPES
 
@@ -74,7 +74,11 @@ class FabricCables:
         cluster.faults.state.restore(CableOf(self.node, network) for network in self.networks)
 
     def confirm_healed(self, cluster: ClusterHandle) -> dict[str, Any]:
-        networks = [name for name in self.networks if not cluster.faults.state.holder_of(CableOf(self.node, name))]
+        def is_claimed(network: str) -> bool:
+            resources = CableOf(self.node, network), interface_claim(self.node, network).resource
+            return any(map(cluster.faults.state.holder_of, resources))
+
+        networks = [network for network in self.networks if not is_claimed(network)]
         down = [network for network in networks if not cluster.hardware(self.node).link(network).is_up()]
         if down:
             raise FaultError(f"the cables of {self.node} in {', '.join(down)} are still unplugged")
@@ -87,5 +91,5 @@ class FabricCables:
         if silent and cluster.is_running(self.node):
             raise FaultError(f"{self.node} does not answer ARP on {', '.join(silent)}")
         still_claimed = [network for network in self.networks if network not in networks]
-        # "left_out": the cables that stay unplugged for another fault.
+        # "left_out": the networks that stay down for another fault.
         return {"links": "up", "arp": "answers", **({"left_out": still_claimed} if still_claimed else {})}
