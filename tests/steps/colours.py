@@ -2,10 +2,12 @@
 
 from __future__ import annotations
 
+import re
 from dataclasses import replace
 from types import SimpleNamespace
 
 import pytest
+from pytest_bdd.steps import step_function_context_registry
 
 from fenceline.judge import INVARIANTS, History, check
 from fenceline.model.event import NOW, RecordsRead, events_of
@@ -58,6 +60,27 @@ def reads_again(context) -> None:
         context.run.log.add(replace(last, t_ns=NOW, data=last.data | {"sent_ns": context.clock.now_ns()}))
 
     context.cluster.append_client = SimpleNamespace(services=(last.service,), read_back=read_back)
+
+
+def echo_markers(context, node, lost="no log"):
+    """Make ``node`` report the marker lines that it is given, except that of the command which contains ``lost``."""
+
+    def answer(script):
+        markers = (re.search(r"fenceline-marker[\w-]+", line)[0] for line in script.splitlines() if lost not in line)
+        report = {"file": "journal", "text": "\n".join(markers), "clock_s": 0, "age_s": (0, 0)}
+        context.run.log.node_logs.add_lines(node, report, context.clock.now_ns())
+        return 0, ""
+
+    context.cluster.sessions[node].answer = answer
+
+
+def then_steps() -> set[str]:
+    """Return the names of the shipped Then steps, without the one that only waits."""
+    return {
+        context.step_func.__name__
+        for context in step_function_context_registry.values()
+        if context.type == "then" and context.step_func.__module__.startswith("fenceline.steps.")
+    } - {"time_passes"}
 
 
 def keep(context, reply, *arguments, **named):

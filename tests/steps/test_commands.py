@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import re
 from dataclasses import replace
 from types import SimpleNamespace
 
@@ -20,9 +19,10 @@ from fenceline.model.load import load_topology
 from fenceline.model.verdict import Verdict
 from fenceline.observe.node_logs import NodeLogs
 from fenceline.scenario.manual_actions import manual_action
+from fenceline.scenario.windows import Change
 from fenceline.steps import assertions, commands, failover
 from tests.judge import logs
-from tests.steps.colours import SOON, A, B, acted, fault_was, green, red
+from tests.steps.colours import SOON, A, B, acted, echo_markers, fault_was, green, red
 
 
 def answers(context, *replies):
@@ -96,18 +96,6 @@ def test_output(context):
 def test_a_malformed_pattern_is_found_before_the_run(context):
     with pytest.raises(FaultError, match="not a regular expression"):
         check_arguments(context, {"pattern": "("})
-
-
-def echo_markers(context, node, lost="no log"):
-    """Make ``node`` report the marker lines that it is given, except that of the command which contains ``lost``."""
-
-    def answer(script):
-        markers = (re.search(r"fenceline-marker[\w-]+", line)[0] for line in script.splitlines() if lost not in line)
-        report = {"file": "journal", "text": "\n".join(markers), "clock_s": 0, "age_s": (0, 0)}
-        context.run.log.node_logs.add_lines(node, report, context.clock.now_ns())
-        return 0, ""
-
-    context.cluster.sessions[node].answer = answer
 
 
 @pytest.fixture
@@ -234,7 +222,7 @@ def test_a_later_action_gives_a_failover_no_more_time(context, reply):
     context.clock.sleep(3)
     reply("rs-02")
     context.clock.sleep(1)
-    acted(context)
+    acted(context, Change.HEAL)
     context.clock.sleep(0.1)
     reply("rs-02")
     red(failover.fails_over, context, None, None, "1", match="but after 3.0 s")

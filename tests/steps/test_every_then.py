@@ -6,20 +6,9 @@ import re
 from pathlib import Path
 
 import pytest
-from pytest_bdd.steps import step_function_context_registry
 
+from tests.steps.colours import then_steps
 from tests.steps.invariants_helpers import BROKEN
-
-#: Then steps that only wait, and so cannot fail.
-DEMANDS_NOTHING = {"time_passes"}
-
-
-def then_steps() -> set[str]:
-    return {
-        context.step_func.__name__
-        for context in step_function_context_registry.values()
-        if context.type == "then" and context.step_func.__module__.startswith("fenceline.steps.")
-    } - DEMANDS_NOTHING
 
 
 @pytest.mark.parametrize("colour", ["green", "red"])

@@ -6,15 +6,16 @@ import pytest
 
 from fenceline.core.errors import FaultError
 from fenceline.steps import everyday, preconditions
-from tests.steps.colours import A, B, green, red
+from tests.steps.colours import A, B, acted, green, keep, red
 
 
 @pytest.fixture
-def held(context):
+def held(context, hold):
     """What the active node holds."""
     service = context.cluster.topology.services["web"]
-    context.cluster.holdings["rs-01"] = [f"address {service.vip.address}", f"mount {service.filesystem.mountpoint}"]
-    return context.cluster.holdings["rs-01"]
+    resources = f"address {service.vip.address}", f"mount {service.filesystem.mountpoint}"
+    hold("rs-01", *resources)
+    return resources
 
 
 @pytest.fixture
@@ -22,31 +23,31 @@ def after_fault(context, reply):
     """The active node has answered, and a When step has followed."""
     reply("rs-01")
     context.clock.sleep(1)
-    context.moments.mark_fault()
+    acted(context)
     context.clock.sleep(1)
 
 
-def test_exactly_one_holder(context, held):
+def test_exactly_one_holder(context, held, hold):
     green(everyday.one_vip_owner, context)
     green(everyday.one_mount, context)
-    context.cluster.holdings["rs-02"] = held
+    hold("rs-02", *held)
     red(everyday.one_vip_owner, context, match="on rs-01 and rs-02")
     red(everyday.one_mount, context, "web", "1")
-    held.clear()
+    for node in ("rs-01", "rs-02"):
+        hold(node, *held, present=False)
     red(everyday.one_vip_owner, context, match="on no node")
     red(everyday.one_mount, context, match="on no node")
 
 
-def test_no_failover(context, after_fault, held, reply):
-    context.cluster.client.services = ("web",)
-    green(everyday.no_failover, context)
-    green(everyday.stays_on, context, "web", A)
-    red(everyday.stays_on, context, "web", B)
-    context.clock.soon(4, reply, "rs-02")
-    red(everyday.no_failover, context, "web", "5", match="failed over")
-    reply("rs-01")
-    red(everyday.no_failover, context)
-    red(everyday.stays_on, context, "web", A)
+def test_no_failover(context, after_fault, reply):
+    with keep(context, reply, "rs-01"):
+        green(everyday.no_failover, context)
+        green(everyday.stays_on, context, "web", A)
+        red(everyday.stays_on, context, "web", B)
+        context.clock.soon(4, reply, "rs-02")
+        red(everyday.no_failover, context, "web", "5", match="answered by rs-02")
+        red(everyday.no_failover, context)
+        red(everyday.stays_on, context, "web", A)
 
 
 def test_not_fenced(context, after_fault, emit):
@@ -56,6 +57,8 @@ def test_not_fenced(context, after_fault, emit):
 
 
 def test_quorum_that_has_come_back_was_not_kept(context, after_fault, emit):
+    for node in ("rs-01", "rs-02"):
+        emit(node, "quorum", 5, quorate=True, members=["rs-01", "rs-02"])
     emit("rs-01", "quorum", quorate=False, members=["rs-01"])
     green(everyday.keeps_quorum, context)
     red(everyday.keeps_quorum, context, A)

@@ -296,7 +296,7 @@ def test_a_later_action_gives_failing_writes_no_more_time(cut):
     cut.clock.sleep(0.1)
     with workload(cut, writes_fail=lambda t: 0.2 < t < 8):
         cut.clock.sleep(12)
-        acted(cut)
+        acted(cut, Change.HEAL)
         red(assertions.relocates, cut, "web", B, "5", match="but after 8.1 s")
         green(assertions.relocates, cut, "web", B, "9")
 

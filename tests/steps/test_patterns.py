@@ -70,7 +70,7 @@ def test_there_are_features():
         ('the network "storage" of node rs-01 is cut', "when", "network-cut"),
         ("all networks of the active node are cut", "when", "network-cut"),
         ("the storage network of node rs-01 is restored", "when", "heal network-cut"),
-        ("the cluster has recovered within 9 seconds", "when", "has_recovered"),
+        ("the cluster has recovered within 9 seconds", "when", "recovery_awaited"),
         ("the cluster has recovered within 9 seconds", "then", "has_recovered"),
         ("the fencing device of the standby does not answer", "given", "fence-device-dead"),
         ('the topology "x" is up and "web" is answering', "given", "topology_is_up"),

@@ -41,10 +41,8 @@ from fenceline.steps import (
 )
 from tests.fakes import make_cluster, make_context
 from tests.judge import logs
-from tests.steps.colours import invariant_holds
+from tests.steps.colours import echo_markers, invariant_holds, then_steps
 from tests.steps.invariants_helpers import BROKEN
-from tests.steps.test_commands import echo_markers
-from tests.steps.test_every_then import then_steps
 
 A, B = logs.A, logs.B
 NODE_A, NODE_B = f"node {A}", f"node {B}"

@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass
-from typing import TYPE_CHECKING, Any, Literal, Protocol, runtime_checkable
+from typing import TYPE_CHECKING, Literal, Protocol, runtime_checkable
 
 if TYPE_CHECKING:
     from fenceline.core.clock import Clock
@@ -18,6 +18,7 @@ if TYPE_CHECKING:
     from fenceline.machines.network.packets import Packets, Shaping
     from fenceline.machines.network.protocols import Networks
     from fenceline.machines.protocol import Machine, PowerSwitchable, Session
+    from fenceline.model.impact import Impact
     from fenceline.model.topology import Topology
     from fenceline.observe.log import EventLog
     from fenceline.observe.register_clients import RegisterClients
@@ -26,10 +27,20 @@ if TYPE_CHECKING:
     from fenceline.stacks.state import ClusterState
 
 
+class DescribedFault(Protocol):
+    """The part of ``fenceline.faults.Fault`` that other faults and the health checks read."""
+
+    @property
+    def name(self) -> str: ...
+    @property
+    def targets(self) -> tuple[str, ...]: ...
+    def impact(self, topology: Topology) -> Impact: ...
+
+
 class InjectedFault(Protocol):
     """The part of ``fenceline.faults.ActiveFault`` that faults use."""
 
-    fault: Any
+    fault: DescribedFault
     begun_ns: int
 
 

@@ -239,6 +239,9 @@ def _requested_fencings(history: History) -> Iterator[PendingItem]:
 
 def _open_stops(history: History) -> Iterator[PendingItem]:
     """Yield the stops that have not ended, or have just failed: either may yet get a node fenced."""
+    is_any_up = any(all(each.end_ns for each in incidents(history, name)) for name in history.topology.services)
+    if history.topology.attached and not is_any_up:  # somebody's real service must not stay down for that long
+        return
     operations = (event for event in history.decisions if event.kind.startswith("operation.") and event.on)
     for last in {(event.on, event.resource): event for event in operations}.values():
         node, is_open = str(last.node), last.action == "stop" and not last.has_succeeded

@@ -275,7 +275,7 @@ def test_one_node_starts_alone(name, expected_step):
     text = adopted(name).files["features/acceptance.feature"][0]
     alone = text.partition("and one node starts alone\n")[2].partition("@acceptance")[0]
     cut, _, started = alone.partition("is switched on")
-    assert cut.count("the power of node") == 2 and expected_step in started and started.count("is switched on") == 1
+    assert cut.count("the power of node") == 2 and expected_step in started and started.count("is switched on\n") == 1
 
 
 def test_pacemaker_1_properties_are_upgraded():

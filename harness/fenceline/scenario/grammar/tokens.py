@@ -10,6 +10,7 @@ from dataclasses import dataclass, field
 from decimal import Decimal
 from typing import NamedTuple
 
+from fenceline.model.storage import storage_kinds_in
 from fenceline.model.topology import Topology
 from fenceline.scenario.grammar import vocabulary
 from fenceline.scenario.roles import ROLE
@@ -99,7 +100,8 @@ class Names:
 
         replicated = offered("DRBD resource ")
         if len(replicated) == 1:
-            networks.setdefault("replication", topology.storage.drbd[0].network or topology.networks_with("storage")[0])
+            (disk,) = (disk for kind in storage_kinds_in(topology) if kind.promotes for disk in kind.disks(topology))
+            networks.setdefault("replication", getattr(disk, "network", None) or topology.networks_with("storage")[0])
         applications = [(daemon.name, name) for name, each in topology.services.items() for daemon in each.daemons]
         counts = Counter(application for application, _ in applications)
         others = {application: ("", name) for application, name in applications if counts[application] == 1}
