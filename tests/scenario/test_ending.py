@@ -14,7 +14,7 @@ from fenceline.judge.pending import PendingItem
 from fenceline.judge.timeline.history import History
 from fenceline.machines.protocol import Power
 from fenceline.machines.virtual.clock import VirtualClock
-from fenceline.model.event import Event
+from fenceline.model.event import Append, Event
 from fenceline.model.impact import Impact
 from fenceline.model.load import load_topology
 from fenceline.model.verdict import Verdict
@@ -226,6 +226,20 @@ def test_the_state_is_queried_until_it_has_settled(context, monkeypatch):
     )
     assert settle(context.run.log, context.cluster.topology, context.progress, look=lambda: calls.append(1)) < 10
     assert len(calls) > 2
+
+
+def test_a_run_does_not_end_while_a_write_hangs(context):
+    """The case did-not-return: a step failed at a fencing, and writes then stalled for 7 s."""
+    log, start_s = context.run.log, context.clock.now()
+
+    def write(ok: bool = True) -> None:
+        log.add(Append(service="web", ok=ok, sent_ns=context.clock.ago(0 if ok else 2), sender=A if ok else None))
+
+    write()
+    for seconds in (2, 4, 6):
+        context.clock.soon(seconds, write, False)
+    with answered_client(context, A), context.clock.every(0.1, lambda: context.clock.now() > start_s + 7 and write()):
+        assert 7 < settle(log, context.cluster.topology, context.progress) < 12
 
 
 def test_a_long_timed_fault_is_waited_for(context):

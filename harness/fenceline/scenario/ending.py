@@ -34,6 +34,7 @@ from fenceline.judge.verdict import judge
 from fenceline.machines.protocol import Power
 from fenceline.model.cluster_status import FailedAction
 from fenceline.model.event import (
+    Append,
     Declaration,
     Event,
     Healing,
@@ -43,11 +44,14 @@ from fenceline.model.event import (
     ScenarioEnd,
     Settled,
     events_of,
+    good_reply,
+    is_event,
 )
 from fenceline.model.fencing import SCSI
 from fenceline.model.storage import storage_kinds_in
 from fenceline.model.topology import Topology
 from fenceline.model.verdict import Judgement, Verdict
+from fenceline.observe.appends import APPEND_TIMEOUT_S
 from fenceline.observe.log import EventLog
 from fenceline.stacks.capabilities import capabilities_of
 
@@ -143,9 +147,13 @@ def settle(
 def _stopped_answering_since(log: EventLog, history: History) -> bool:
     """Return whether a service that answered at the end of ``history`` has stopped answering since.
 
-    Scanning a long log takes seconds on a busy host, and an outage may begin meanwhile.
+    Scanning a long log takes seconds on a busy host, and an outage may begin meanwhile. A write that hangs is in the
+    log only when it has timed out.
     """
     down = {incident.service for incident in all_incidents(history) if incident.end_ns is None}
+    written = {write.service for write in history.of(Append)} - down
+    if any(_is_write_failing(log, service, history.log_end_ns) for service in sorted(written)):
+        return True
     last_replies = {
         event.service: event for event in log.events() if isinstance(event, Reply) and event.t_ns > history.log_end_ns
     }
@@ -153,6 +161,15 @@ def _stopped_answering_since(log: EventLog, history: History) -> bool:
         name not in down and not (event.ok and event.t_ns - event.sent_ns <= SLOW_NS)
         for name, event in last_replies.items()
     )
+
+
+def _is_write_failing(log: EventLog, service: str, since_ns: int) -> bool:
+    """Wait for the writes that are sent to ``service`` after ``since_ns``, and return whether they only fail."""
+    try:
+        log.wait_for(good_reply(service, since_ns, cls=Append), 2 * APPEND_TIMEOUT_S, "a write", since_ns)
+    except Timeout:
+        return any(event.t_ns > since_ns for event in filter(is_event(Append, service=service, ok=False), log.events()))
+    return False
 
 
 def _wait_for_change(
