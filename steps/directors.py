@@ -14,7 +14,7 @@ def all_answered(context: ScenarioContext, service: str, seconds: str) -> None:
 
 @then(phrase(r"only <node> answers for <service> during <seconds>"))
 def only_answers(context: ScenarioContext, node: str, service: str, seconds: str) -> None:
-    Scenario(context).expect("answered only by", service=service, node=node, for_s=float(seconds))
+    Scenario(context).expect("stays", service=service, node=node, for_s=float(seconds))
 
 
 @then(phrase(r"<node> answers for <service> within <seconds>"))

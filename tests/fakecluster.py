@@ -93,6 +93,7 @@ class FakeCluster:
             begin=lambda kind, **undo: 1, done=lambda entry: None, path=Path("/nonexistent/journal")
         )
         self.machines = {node: SimpleNamespace(power=lambda: Power.ON) for node in topology.nodes}
+        self.machine = self.machines.__getitem__
         self.backend = PROVISIONED
         self.faults = FaultControl(self)
         self.client = SimpleNamespace(services=tuple(self.topology.services))

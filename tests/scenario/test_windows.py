@@ -96,6 +96,28 @@ def test_a_later_step_gives_the_cluster_no_more_time(context, between):
     scenario.step("Then the active node is fenced within 25 seconds")
 
 
+def test_one_fencing_does_not_meet_the_same_expectation_again_after_a_command(context):
+    run(context, "fault 1")
+    context.cluster.machines["rs-01"].reset("fence")
+    run(context, "command 1")
+    Scenario(context).expect_fenced(within_s=30)
+    run(context, "command 2")
+    with pytest.raises(CheckFailed):
+        Scenario(context).expect_fenced(within_s=30)
+
+
+def test_what_must_never_happen_covers_all_of_a_named_step(context):
+    with context.steps.running("when", "a rolling restart"):
+        for change in (Change.FAULT, Change.HEAL, Change.FAULT, Change.HEAL):
+            with context.windows.acting(change):
+                context.clock.sleep(5)
+    context.run.log.add(events.PoweredOff(t_ns=context.clock.ago(19), node="rs-01", why="fence"))
+    with context.counting_from("rolling"):
+        assert context.windows.current().since_ns == pytest.approx(context.clock.ago(5), abs=1e7)
+        with pytest.raises(CheckFailed, match="rs-01 was fenced"):
+            Scenario(context).expect_not_fenced()
+
+
 def steps_result(context):
     return check_steps(History(context.run.log.events(), context.cluster.topology))
 

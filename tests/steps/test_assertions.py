@@ -353,9 +353,6 @@ def test_has_recovered(context):
     context.cluster.answering["web"] = False
     red(assertions.has_recovered, context, SOON, match="web does not answer on its VIP")
     context.cluster.answering["web"] = True
-    red(assertions.has_recovered, context, SOON, match="but after 0.7 s")
-    fault_was(context, 0)
-    context.clock.sleep(5)
     with pytest.raises(Undecided, match="move this step up"):
         assertions.has_recovered(context, SOON)
 

@@ -7,10 +7,12 @@ from itertools import cycle
 import pytest
 
 from fenceline import Scenario
+from fenceline.core.errors import ClusterError, Undecided
 from fenceline.judge import History
 from fenceline.judge.expectations.decision import check_steps
 from fenceline.machines.protocol import Power
 from fenceline.model.load import load_topology, load_with_overrides
+from fenceline.model.verdict import Verdict
 from fenceline.scenario.manual_actions import manual_action
 from fenceline.scenario.windows import Change
 from fenceline.stacks.state import MemberState
@@ -299,6 +301,49 @@ def test_a_later_action_gives_failing_writes_no_more_time(cut):
         acted(cut, Change.HEAL)
         red(assertions.relocates, cut, "web", B, "5", match="but after 8.1 s")
         green(assertions.relocates, cut, "web", B, "9")
+
+
+def test_a_takeover_that_collapses_is_not_within_its_deadline(cut):
+    with workload(cut, reads_fail=lambda t: 5 < t < 30):
+        green(assertions.relocates, cut, "web", B, "10")
+        cut.clock.sleep(40)
+    steps = check_steps(History(cut.run.log.events(), cut.cluster.topology))
+    assert steps.verdict is Verdict.FAIL and "went down again" in steps.reason
+
+
+def test_a_failover_is_no_restart_in_place(context, emit):
+    reply(context, "rs-01")
+    acted(context)
+    emit("rs-02", "listen", port=80, present=True)
+    with workload(context):
+        red(assertions.restarted_in_place, context, "web", B, "5", match="it was running on rs-01")
+
+
+def test_an_earlier_health_check_does_not_date_a_recovery(context):
+    acted(context)
+    context.cluster.problems()
+    context.clock.sleep(30)
+    with pytest.raises(Undecided, match="move this step up"):
+        assertions.has_recovered(context, "10")
+
+
+def test_a_long_silence_interrupts_a_sampled_state(cut):
+    stack = cut.cluster.stack
+    cut.clock.soon(0.5, setattr, stack, "broken", ClusterError("no node answers"))
+    cut.clock.soon(18, setattr, stack, "broken", None)
+    cut.run.log.record("fault", None, "fault.begin", {"id": 2, "fault": "io-load", "lasts_s": 20})
+    cut.run.log.record("fault", None, "fault.injected", {"id": 2})
+    red(assertions.rejoins, cut, A, "5", match="before that: no node answers")
+
+
+def test_a_downtime_limit_counts_from_a_named_step(cut):
+    with workload(cut, reads_fail=lambda t: 1 < t < 8):
+        cut.clock.sleep(10)
+        with cut.steps.running("when", "it is repaired"), cut.windows.acting(Change.HEAL):
+            pass
+        with cut.counting_from("repaired"):
+            green(assertions.outage_at_most, cut, "web", "2")
+        red(assertions.outage_at_most, cut, "web", "2")
 
 
 def test_sparse_probes_are_watched_for_longer(tmp_path):

@@ -157,8 +157,8 @@ _TOPICS = {
     "particular point. `where it belongs` is about placement and ordering constraints, `a history of its own` is a "
     "DRBD split brain, and `announced itself` means gratuitous ARP.",
     _DATA: "These steps need a service to which a client writes numbered records, as in the topology `ledger-iscsi`, "
-    "or [your own application](../how-to/own-application.md) with `records`. The deadline of `more records` counts "
-    "from that step, and not from the fault.",
+    "or [your own application](../how-to/own-application.md) with `records`. `more records` counts those that are "
+    "acknowledged after the last fault and the last outage, so its deadline includes the failover.",
     _DRBD: "`DRBD has fenced the peer` waits until DRBD's `fence-peer` handler has "
     "succeeded. In `blocks behind`, a block is 4 KiB.",
     _CLUSTER_FS: "A client appends numbered records to one file through every node. A service is *frozen* "

@@ -950,6 +950,7 @@ class Expectation(Event):
         acted_ns: When the last fault or healing was complete.
         begun_ns: When the step began.
         later_action: The last action, if the window starts at another one.
+        is_named: The scenario has named ``since``.
     """
 
     id: int
@@ -964,6 +965,7 @@ class Expectation(Event):
     acted_ns: int
     begun_ns: int
     later_action: str = ""
+    is_named: bool = False
     harm: str | None = None
 
 

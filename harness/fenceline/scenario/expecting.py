@@ -69,6 +69,7 @@ class Watcher:
     ) -> None:
         self._context, self._log, self._clock = context, context.run.log, context.clock
         self._predicate, self._look = PREDICATES[predicate], look
+        self._has_deadline = self._predicate.mode is Mode.EVENTUALLY and seconds is not None
         self._expectation = Expectation(
             id=next(context.expectation_ids),
             text=context.steps.text or predicate,
@@ -78,7 +79,7 @@ class Watcher:
             seconds=seconds,
             begun_ns=self._clock.now_ns(),
             harm=self._predicate.harm,
-            **asdict(context.windows.current()),
+            **asdict(context.windows.current(predicate, self._has_deadline)),
         )
 
     def sampling(self, sampler: Sampler) -> Watcher:
@@ -111,16 +112,13 @@ class Watcher:
         __tracebackhide__ = True
         expectation, outcome = self._wait_for_deadline() if self._has_deadline else self._wait_out()
         self._log.add(expectation)
+        self._context.windows.note_expectation(expectation.predicate)
         if outcome.verdict is Verdict.PASS:
             self._context.progress(outcome.message)
             return
         error = (NotMet if outcome.verdict is Verdict.FAIL else NotDecided)(outcome.message)
         error.expectation = expectation.id
         raise error
-
-    @property
-    def _has_deadline(self) -> bool:
-        return self._predicate.mode is Mode.EVENTUALLY and self._expectation.seconds is not None
 
     def _wait_out(self) -> tuple[Expectation, Outcome]:
         if self._expectation.seconds is None:

@@ -9,7 +9,7 @@ from __future__ import annotations
 import contextlib
 import re
 from collections.abc import Iterator
-from dataclasses import dataclass, replace
+from dataclasses import dataclass
 from enum import Enum, auto
 
 from fenceline.core.errors import FaultError
@@ -44,6 +44,7 @@ class Window:
     earliest_ns: int
     acted_ns: int
     later_action: str = ""
+    is_named: bool = False
 
 
 class Windows:
@@ -52,7 +53,7 @@ class Windows:
     def __init__(self, log: EventLog) -> None:
         self._log = log
         self._kind = self._text = ""
-        self._named: Action | None = None
+        self._named: list[Action] = []
         self.restart()
 
     def restart(self) -> None:
@@ -62,8 +63,10 @@ class Windows:
         #: The actions between two Then steps. Those of the Given steps are a group too.
         self._groups: list[list[Action]] = [[]]
         self._first_when: int | None = None  # the index of the first group after the Given steps
-        #: Each Given or When step at its last healing, or else at its first action, or else at its end.
-        self._steps: list[Action] = []
+        #: The actions of each Given or When step, or else its end.
+        self._steps: list[list[Action]] = []
+        #: When each predicate was last expected.
+        self._expected_ns: dict[str, int] = {}
         self._has_acted = False
 
     def begin_step(self, kind: str, text: str) -> None:
@@ -77,7 +80,7 @@ class Windows:
     def end_step(self) -> None:
         """Note the end of the step."""
         if not self._has_acted and self._kind != "then":
-            self._steps.append(Action(self._text, now_ns := self._log.clock.now_ns(), now_ns))
+            self._steps.append([Action(self._text, now_ns := self._log.clock.now_ns(), now_ns)])
 
     @contextlib.contextmanager
     def acting(self, change: Change) -> Iterator[None]:
@@ -87,9 +90,8 @@ class Windows:
         if not IS_ANCHORED.get():
             self._groups[-1].append(action := Action(self._text, start_ns, self._log.clock.now_ns(), change))
             if not self._has_acted:
-                self._steps.append(action)
-            elif change is Change.HEAL:
-                self._steps[-1] = action
+                self._steps.append([])
+            self._steps[-1].append(action)
             self._has_acted = True
 
     def close_group(self) -> None:
@@ -109,32 +111,41 @@ class Windows:
         Raises:
             FaultError: If there is no such step.
         """
-        if isinstance(words := origin, str):
-            if not (steps := [step for step in self._steps if words.lower() in step.text.lower()]):
-                raise FaultError(f"no earlier Given or When step contains {words!r}, so nothing can count from it")
-            origin = steps[-1]
-        assert isinstance(origin, Action)
-        outer, self._named = self._named, origin
+        if isinstance(origin, Action):
+            steps = [[origin]]
+        elif not (steps := [step for step in self._steps if origin.lower() in step[0].text.lower()]):
+            raise FaultError(f"no earlier Given or When step contains {origin!r}, so nothing can count from it")
+        outer, self._named = self._named, steps[-1]
         try:
             yield
         finally:
             self._named = outer
 
-    def current(self) -> Window:
-        """Return the window of an expectation that is made now."""
+    def current(self, predicate: str = "", has_deadline: bool = True) -> Window:
+        """Return the window of an expectation of ``predicate`` that is made now."""
         with_faults = [group for group in self._groups if _faults_and_heals(group)]
         # Without any fault or healing, the first command is the only cause that there can be.
         with_commands = [group for group in self._groups[self._first_when :] + self._groups if group]
         group = [*with_faults[-1:], *with_commands, [self._start]][0]
         actions = _faults_and_heals(group) or group[:1]
         acted_ns = actions[-1].end_ns
-        if named := self._named:
-            return Window(named.text, named.start_ns, named.start_ns, max(acted_ns, named.end_ns))
-        # What happened before the last fault is no reaction to it.
+        if self._named:
+            # A deadline may count from the end of a rolling restart, but what must never happen covers all of it.
+            heals = [action for action in self._named if action.change is Change.HEAL and has_deadline]
+            start = heals[-1] if heals else self._named[0]
+            return Window(start.text, start.start_ns, start.start_ns, max(acted_ns, start.end_ns), is_named=True)
+        # What happened before the last fault is no reaction to it. Nor does one reaction meet an expectation again
+        # after a command.
         cause = next((action for action in reversed(actions) if action.change is Change.FAULT), actions[0])
-        window = Window(group[0].text, group[0].start_ns, cause.start_ns, acted_ns)
-        last = next((step for step in reversed(self._steps) if step.change), None)
-        return replace(window, later_action=last.text) if last and last.text != window.since else window
+        expected_ns, taken = self._expected_ns.get(predicate), [action for each in self._groups for action in each]
+        repeated = [action for action in taken if expected_ns is not None and action.start_ns >= expected_ns]
+        earliest_ns = max(action.start_ns for action in (cause, *repeated[:1]))
+        later = self.last_action.text if self.last_action.text != group[0].text else ""
+        return Window(group[0].text, group[0].start_ns, earliest_ns, acted_ns, later)
+
+    def note_expectation(self, predicate: str) -> None:
+        """Note that a step has just expected ``predicate``."""
+        self._expected_ns[predicate] = self._log.clock.now_ns()
 
 
 def _faults_and_heals(actions: list[Action]) -> list[Action]:

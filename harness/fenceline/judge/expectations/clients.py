@@ -115,11 +115,25 @@ def _takeover(
             continue
         # An outage may have ended only because the service went on to another node.
         if steady_from_ns is not None and reply.t_ns < steady_from_ns + STEADY_NS:
-            return returned(what, steady_from_ns)
+            return _unless_relapsed(history, window, service, returned(what, steady_from_ns))
         if (steady_from_ns := steady_since_ns(history, service, reply.t_ns)) == reply.t_ns:
-            return returned(what, reply.t_ns)
+            return _unless_relapsed(history, window, service, returned(what, reply.t_ns))
         detail = f"it answered at {history.at(reply.t_ns)}, but without steady reads and writes"
     return Observation(what, detail=detail)
+
+
+def _unless_relapsed(history: History, window: Expectation, service: str, seen: Observation) -> Observation:
+    """Return ``seen``, unless the service goes down again by itself, and its downtime then exceeds the deadline."""
+    actions = history.events_of("fault.begin", "fault.healed", "healing")
+    # An outage begins with the last good reply, which precedes its fault.
+    end_ns = first_ns(action for action in actions if action.t_ns >= window.t_ns) - RECOVERED_AFTER_NS
+    during = Span(window.earliest_ns, end_ns)
+    outages = [outage for outage in _outages(history, service) if history.span_of(outage).overlaps(during)]
+    down_s = sum(outage.seconds for outage in outages)
+    if window.seconds is None or down_s <= window.seconds or outages[-1].start_ns < (seen.at_ns or 0):
+        return seen
+    detail = f"it answered at {history.at(seen.at_ns or 0)}, but went down again, for {down_s:.1f} s in all"
+    return Observation(seen.what, history.span_of(outages[-1]).end_ns, detail)
 
 
 def _quick_reboot_hint(history: History, window: Expectation, service: str) -> str:
@@ -179,6 +193,8 @@ def restarted_in_place(history: History, window: Expectation, service: str, node
     start = first(
         events_since(history, window, Listen, node, port=settings.daemon and settings.daemon.port, present=True)
     )
+    if settings.active == "one" and (old := _owner_at(history, service, window.earliest_ns)) not in (None, node):
+        return Observation(what, detail=f"it was running on {old}")
     if start is None:
         return Observation(what, detail="its application did not start")
     since_ns = max(start.t_ns - start.late_ns, injected_ns(history, window))
@@ -308,7 +324,13 @@ def does_not_fail_over(history: History, window: Expectation, service: str) -> O
     return Observation(what, *min(signs)) if signs else Observation(what)
 
 
-def _answered_only_by(history: History, window: Expectation, service: str, node: str, since_ns: int) -> Observation:
+@predicate("stays", Mode.ALWAYS, Watch.REST, Harm.INTERRUPTION)
+def stays(history: History, window: Expectation, service: str, node: str) -> Observation:
+    """No other machine than `node` answers, once it has the service. A director answers through its real servers."""
+    before = _last_reply(history, service, window.since_ns)
+    replies = (*filter(None, [before]), *good_replies(history, service, window.since_ns))
+    arrival_ns = first_ns(reply for reply in replies if responder(history, reply) == node)
+    since_ns = max(window.since_ns, min(arrival_ns, latest_onset_ns(history, window, service)))
     what, span = f"{service} on {node}", Span(since_ns, window.t_ns)
     problems = list(_takeovers(history, service, node, span))
     problems += [(off.t_ns, f"{node} went off") for off in history.of(PoweredOff, node, span)]
@@ -316,22 +338,6 @@ def _answered_only_by(history: History, window: Expectation, service: str, node:
     if is_down or not is_answering(history, window, service, node):
         problems.append((window.t_ns, f"{service} was not answered by {node}"))
     return Observation(what, *min(problems)) if problems else Observation(what)
-
-
-@predicate("stays", Mode.ALWAYS, Watch.REST, Harm.INTERRUPTION)
-def stays(history: History, window: Expectation, service: str, node: str) -> Observation:
-    """The service does not leave `node` once it is there."""
-    before = _last_reply(history, service, window.since_ns)
-    replies = (*filter(None, [before]), *good_replies(history, service, window.since_ns))
-    arrival_ns = first_ns(reply for reply in replies if responder(history, reply) == node)
-    since_ns = max(window.since_ns, min(arrival_ns, latest_onset_ns(history, window, service)))
-    return _answered_only_by(history, window, service, node, since_ns)
-
-
-@predicate("answered only by", Mode.ALWAYS, Watch.REST)
-def answered_only_by(history: History, window: Expectation, service: str, node: str) -> Observation:
-    """No other machine answers. A director answers through its real servers, while it has the VIP."""
-    return _answered_only_by(history, window, service, node, latest_onset_ns(history, window, service))
 
 
 @predicate("uninterrupted", Mode.ALWAYS, Watch.REST, Harm.INTERRUPTION)
@@ -379,7 +385,10 @@ def _interruptions(history: History, window: Expectation, service: str) -> Itera
 
 @predicate("downtime at most", Mode.ALWAYS, Watch.REST, Harm.DOWNTIME)
 def downtime_at_most(history: History, window: Expectation, service: str, limit_s: float) -> Observation:
-    """No incident has a longer failover time. A late failback adds to it, unless another action came first."""
+    """No incident has a longer failover time, in the whole run unless the step names its start.
+
+    A late failback adds to an incident, unless another action came first.
+    """
     seen = Observation(f"{service} down for at most {limit_s:g} s")
     if not serves_clients(history.topology.services[service]):
         return replace(seen, doubt="no client can probe it, so its downtime is unknown: give it a port or a probe")
@@ -389,6 +398,7 @@ def downtime_at_most(history: History, window: Expectation, service: str, limit_
     end_ns = FOREVER if all(action.startswith(COMMAND) for action in actions) else window.t_ns
     for incident in incidents(history, service):
         outages = [outage for outage in incident.outages if outage.start_ns < end_ns and not outage.healing]
+        outages = [each for each in outages if not window.is_named or (each.end_ns or FOREVER) > window.since_ns]
         if (seconds := sum(outage.seconds for outage in outages)) > limit_s:
             downtime = f"{'at least ' * (not outages[-1].end_ns)}{seconds:.2f} s"
             detail = f"{service} was down for {downtime}, at most {limit_s:g} s were allowed"

@@ -31,6 +31,8 @@ def decide(history: History, expectation: Expectation) -> Outcome:
     predicate = PREDICATES[expectation.predicate]
     seen = predicate.observe(history, expectation, **expectation.arguments)
     origin, detail = f'"{expectation.since}"', seen.detail and f"; {seen.detail}"
+    later = expectation.later_action
+    hint = later and f'. The last action was "{later}": to choose one, add `, counted from "WORDS"`'
     if seen.doubt:
         return Outcome(Verdict.UNKNOWN, f"{seen.what}: {seen.doubt}", seen)
     taken = Span(expectation.since_ns, expectation.t_ns if seen.at_ns is None else seen.at_ns)
@@ -38,8 +40,8 @@ def decide(history: History, expectation: Expectation) -> Outcome:
         if seen.at_ns is None:
             return Outcome(Verdict.PASS, f"{seen.what} (watched for {taken.seconds:.1f} s from {origin})", seen)
         is_dated = expectation.since_ns <= seen.at_ns < expectation.t_ns
-        when = f"{taken.seconds:.1f} s after" if is_dated else "counted from"
-        return Outcome(Verdict.FAIL, f"{seen.detail} ({when} {origin})", seen)
+        when = f"{taken.seconds:.1f}" if is_dated else f"checked {Span(taken.start_ns, expectation.t_ns).seconds:.1f}"
+        return Outcome(Verdict.FAIL, f"{seen.detail} ({when} s after {origin}){hint * is_dated}", seen)
     if seen.at_ns is not None and (expectation.seconds is None or taken.seconds <= expectation.seconds):
         return Outcome(Verdict.PASS, f"{seen.what}: {taken.seconds:.2f} s after {origin}", seen)
     if expectation.seconds is None:
@@ -47,9 +49,7 @@ def decide(history: History, expectation: Expectation) -> Outcome:
     verdict, remark = judge_duration(history, [taken], expectation.seconds, seen.error_ns / SECOND)
     message = f"{seen.what}: not within {expectation.seconds:g} s of {origin}"
     message += "" if seen.at_ns is None else f", but after {taken.seconds:.1f} s"
-    message += remark + detail
-    if expectation.later_action:
-        message += f'. The last action was "{expectation.later_action}": to choose one, add `, counted from "WORDS"`'
+    message += remark + detail + hint
     return Outcome(Verdict.UNKNOWN if verdict is Verdict.PASS else verdict, message, seen)
 
 

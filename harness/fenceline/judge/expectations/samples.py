@@ -4,11 +4,15 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
+from fenceline.core.clock import SECOND
 from fenceline.judge.expectations.predicates import Mode, Observation, Watch, predicate
 from fenceline.judge.timeline.history import History, first
 from fenceline.judge.timeline.intervals import Span
 from fenceline.model.event import Expectation, HealthCheck, Sample
 from fenceline.model.verdict import Harm
+
+#: For this long a node may fail to answer a query, as during the election of a DC.
+_SILENCE_NS = 5 * SECOND
 
 
 @predicate("sampled state", Mode.EVENTUALLY, Watch.REST)
@@ -28,18 +32,23 @@ def sampled_condition(history: History, window: Expectation, what: str) -> Obser
 @predicate("recovered", Mode.EVENTUALLY, Watch.EFFECTS, Harm.NO_RECOVERY)
 def recovered(history: History, window: Expectation, service: str) -> Observation:
     """All members are online, and all services run and answer. ``service`` is that of the scenario."""
-    checks = history.of(HealthCheck, during=Span(window.since_ns, window.t_ns))
+    checks = history.of(HealthCheck, during=Span(window.begun_ns, window.t_ns))
     samples = [Sample(t_ns=each.t_ns, asked_ns=each.asked_ns, problem="; ".join(each.problems)) for each in checks]
     return _lasting(window, "the cluster healthy", samples)
 
 
 def _lasting(window: Expectation, what: str, samples: Sequence[Sample]) -> Observation:
-    """Return when the last series of good samples began. A node that could not be asked does not interrupt it."""
+    """Return when the last series of good samples began. A brief failure to ask a node does not interrupt it."""
     if not samples or samples[-1].problem:
         problem = samples[-1].problem if samples else "it was not sampled"
         is_unknown = not samples or (samples[-1].is_error and window.seconds is None)
         return Observation(what, detail=problem, doubt=problem if is_unknown else "")
-    answered = [sample for sample in samples if not sample.is_error]
+    answers = [sample for sample in samples if not sample.is_error]
+    answered = [
+        sample
+        for sample in samples
+        if not sample.is_error or not any(0 <= each.t_ns - sample.t_ns <= _SILENCE_NS for each in answers)
+    ]
     last_bad = max((number for number, sample in enumerate(answered) if sample.problem), default=-1)
     good = answered[last_bad + 1]
     if good.is_exact:
