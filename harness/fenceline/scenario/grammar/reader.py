@@ -245,10 +245,10 @@ class StepReader:
                 for definition, form in self._forms:
                     if definition.type not in (None, kind):
                         is_relevant = is_equivalent and meaning == form.meaning  # only the keyword is wrong
-                    else:  # a hint leads to one step, and not to all that resemble it
-                        is_relevant = is_equivalent or (
-                            form.terms <= words and len(words - {*_WEIGHTS} - form.terms) < 2
-                        )
+                    else:  # a hint leads to one step, and may have turned a negation into a word such as "stop"
+                        spare = words - {*_WEIGHTS} - form.terms
+                        is_hinted = form.terms <= words and len(spare) < 2 and spare.isdisjoint(_NEGATIVE)
+                        is_relevant = is_equivalent or is_hinted
                     if not is_relevant or words.isdisjoint(form.terms - _VAGUE_TERMS):
                         continue
                     similarity = _similarity(meaning, form.meaning) - 0.05 * (not form.fits(tokens, ()))
