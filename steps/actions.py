@@ -18,8 +18,8 @@ from fenceline.faults.network import shapes
 from fenceline.model.event import Cleanup, View, is_fencing
 from fenceline.model.totem import Totem
 from fenceline.scenario.context import ScenarioContext
-from fenceline.scenario.expecting import await_recovery
 from fenceline.scenario.step_requirements import injects, needs, plans
+from fenceline.scenario.watcher import await_recovery
 
 
 @when(phrase(r"as many of the packets on the <network> are dropped as the cluster tolerates"))

@@ -25,8 +25,8 @@ from fenceline.model.event import (
 )
 from fenceline.model.verdict import Harm
 from fenceline.scenario.context import ScenarioContext
-from fenceline.scenario.expecting import await_recovery
 from fenceline.scenario.step_requirements import detects, needs
+from fenceline.scenario.watcher import await_recovery
 from fenceline.stacks.state import ClusterState
 
 

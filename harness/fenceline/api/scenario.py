@@ -27,9 +27,9 @@ from fenceline.judge.timeline.resources import ownership_keys, serves_clients
 from fenceline.machines.protocol import Power
 from fenceline.model.event import Declaration, E, Event, LoggedLine, events_of
 from fenceline.scenario.context import ScenarioContext
-from fenceline.scenario.expecting import Sampler, Watcher, wait_for_requests
 from fenceline.scenario.feature_checks import read_step
 from fenceline.scenario.step_requirements import argument_checker, detected_harm, required_capabilities
+from fenceline.scenario.watcher import Sampler, Watcher, wait_for_requests
 from fenceline.stacks.capabilities import missing_capabilities_reason
 
 P = ParamSpec("P")

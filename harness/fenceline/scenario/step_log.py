@@ -17,13 +17,24 @@ from fenceline.core.errors import CheckFailed, ClusterSilent, FaultError, Undeci
 from fenceline.core.masking import mask_error
 from fenceline.model.event import Step
 from fenceline.model.verdict import Harm
-from fenceline.scenario.expecting import NotDecided, NotMet
 
 #: pytest exits with status 0 after a test that raised one of these.
 SKIPS = pytest.skip.Exception, pytest.xfail.Exception, unittest.SkipTest
 #: These end a scenario without a failure of the cluster or of the harness.
 UNDECIDED_ERRORS = Undecided, *SKIPS
 _LIBRARY_FOLDERS = tuple(sysconfig.get_path(name) for name in ("stdlib", "purelib", "platlib"))
+
+
+class NotMet(CheckFailed):
+    """The log so far fails the expectation with the id ``expectation``."""
+
+    expectation = 0
+
+
+class NotDecided(Undecided):
+    """The log so far does not decide the expectation with the id ``expectation``."""
+
+    expectation = 0
 
 
 def is_failed_check(error: BaseException | None) -> bool:

@@ -5,10 +5,10 @@ from __future__ import annotations
 import contextlib
 from collections.abc import Callable
 from dataclasses import asdict, replace
-from typing import TYPE_CHECKING, Any, cast
+from typing import Any, cast
 
 from fenceline.core.clock import SECOND, paced
-from fenceline.core.errors import CheckFailed, ClusterSilent, FaultError, FencelineError, Timeout, Undecided
+from fenceline.core.errors import ClusterSilent, FaultError, FencelineError, Timeout, Undecided
 from fenceline.judge.expectations.decision import Outcome, decide
 from fenceline.judge.expectations.predicates import PREDICATES, Mode, Watch
 from fenceline.judge.pending import may_change_state
@@ -18,9 +18,8 @@ from fenceline.judge.timeline.requests import DIRECT, SLOW_NS, WRITES
 from fenceline.model.event import Event, Expectation, Request, Sample
 from fenceline.model.verdict import Verdict
 from fenceline.observe.appends import APPEND_TIMEOUT_S
-
-if TYPE_CHECKING:
-    from fenceline.scenario.context import ScenarioContext
+from fenceline.scenario.context import ScenarioContext
+from fenceline.scenario.step_log import NotDecided, NotMet
 
 #: An event may reach the log this long after it happened.
 _EVENT_DELAY_NS = SECOND // 2
@@ -34,18 +33,6 @@ _RESULT_TIMEOUT_S = 3 * APPEND_TIMEOUT_S
 
 #: Returns what is wrong, or "" if nothing is. It may instead return the event that shows since when all is well.
 Sampler = Callable[[], str | Event]
-
-
-class NotMet(CheckFailed):
-    """The log so far fails the expectation with the id ``expectation``."""
-
-    expectation = 0
-
-
-class NotDecided(Undecided):
-    """The log so far does not decide the expectation with the id ``expectation``."""
-
-    expectation = 0
 
 
 class Watcher:
