@@ -156,6 +156,8 @@ def test_the_first_screen_shows_the_hand_over(browser, tmp_path, monkeypatch, ru
     for name, text in runs.unpack(next(runs.RUNS.glob(f"{run}*"))).items():
         (tmp_path / name).write_text(text)
     monkeypatch.setattr("fenceline.report.run_page.explain", lambda run: Account(opening=LONGEST_OPENING))
+    # The run with several services is BROKEN by a healing, and this test needs the page of its failure.
+    monkeypatch.setattr("fenceline.judge.evidence.judge_ended_faults", lambda history, tally: None)
     with browser.new_page(viewport={"width": 1440, "height": 900}) as page:
         page.add_init_script(RECORD_TEXTS)
         page.goto(write_run_page(tmp_path).as_uri())

@@ -125,6 +125,15 @@ def test_resumed_director_still_has_the_vip(tmp_path):
         green(assertions.relocates, context, "web", A, "15")
 
 
+def test_a_machine_that_drops_out_behind_a_balancer_answers_only_when_it_is_back(context, reply):
+    for node, seconds in (("rs-02", 1), ("rs-01", 20), ("rs-02", 1)):
+        with keep(context, reply, node):
+            context.clock.sleep(seconds)
+    with keep(context, reply, "rs-02"):
+        red(directors.machine_answers, context, B, "web", "5", match="but after 21")
+        green(directors.machine_answers, context, B, "web", "25")
+
+
 def test_machine_answers(context, reply):
     reply("rs-01")
     reply("rs-02", sent_ago=60)

@@ -269,9 +269,8 @@ def stretched(events: list[Event], kind: str, seconds: float) -> list[Event]:
 
 def shifted(event: Event, by_ns: int) -> Event:
     """Return ``event`` shifted to a later time."""
-    data = {
-        key: value + by_ns if key in ("sent_ns", "asked_ns", "since_ns") else value for key, value in event.data.items()
-    }
+    times = "sent_ns", "asked_ns", "since_ns", "earliest_ns", "acted_ns", "begun_ns"
+    data = {key: value + by_ns if key in times else value for key, value in event.data.items()}
     return replace(event, t_ns=event.t_ns + by_ns, data=data)
 
 

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterator
 from dataclasses import replace
+from itertools import groupby
 
 from fenceline.core.clock import SECOND
 from fenceline.judge.exemptions.slowdowns import may_be_degraded_by_fault
@@ -233,7 +234,13 @@ def answers(history: History, window: Expectation, service: str, node: str | Non
     replies = [reply for reply in good_replies(history, service, window.since_ns) if reply.t_ns >= since_ns]
     if not any(reply.sent_ns > acted_ns and is_wanted(reply) for reply in replies):
         return Observation(what)
-    return returned(what, first_ns(reply for reply in replies if is_wanted(reply)))
+    # A load balancer hides the absence of one real server, so there need be no outage.
+    earlier = (reply for reply in replies if reply.sent_ns < window.t_ns)
+    for is_present, group in groupby(earlier, is_wanted):
+        series = list(group)
+        if not is_present and series[-1].t_ns - series[0].t_ns > RECOVERED_AFTER_NS:
+            since_ns = series[-1].t_ns
+    return returned(what, first_ns(reply for reply in replies if reply.t_ns >= since_ns and is_wanted(reply)))
 
 
 @predicate("answers behind a router", Mode.EVENTUALLY, Watch.EFFECTS, Harm.UNANNOUNCED)
