@@ -55,7 +55,7 @@ class ModelCluster(FakeCluster):
 
     Attributes:
         injecting: The fault whose commands are being run, if any.
-        undo_commands: {fault: its (node, command) when it is healed alone}. Whoever runs one ends that fault.
+        undo_commands: {fault: its (node, command) when it is healed alone}. Running one ends that fault.
         commands: The (node, command) that may have changed something.
     """
 
