@@ -6,6 +6,7 @@ Steps that inject exactly one fault are generated in ``fenceline.steps.faults``.
 from __future__ import annotations
 
 import shlex
+from collections.abc import Callable
 from typing import Any
 
 from fenceline.api.scenario import Scenario
@@ -13,13 +14,15 @@ from fenceline.api.step_patterns import NUMBER, networks, phrase, when
 from fenceline.chaos.executor import run_chaos
 from fenceline.chaos.schedule import resolve_roles
 from fenceline.core.errors import FaultError
-from fenceline.faults.base import make_fault
+from fenceline.faults.base import Fault, make_fault
 from fenceline.faults.network import shapes
 from fenceline.model.event import Cleanup, View, is_fencing
 from fenceline.model.totem import Totem
 from fenceline.scenario.context import ScenarioContext
 from fenceline.scenario.step_requirements import injects, needs, plans
 from fenceline.scenario.watcher import await_recovery
+
+_LOSSES = "packet-drop", "packet-kind-drop", "packet-size-drop", "packet-loss-bursts", "link-loss"
 
 
 @when(phrase(r"as many of the packets on the <network> are dropped as the cluster tolerates"))
@@ -68,6 +71,32 @@ def software_started_one_by_one(context: ScenarioContext) -> None:
 @when("all faults are healed")
 def all_healed(context: ScenarioContext) -> None:
     Scenario(context).heal()
+
+
+@when(phrase("the <network> is restored"))
+def network_restored(context: ScenarioContext, network: str) -> None:
+    """Heal all faults of the network: cuts, partitions, loss and delay."""
+    _heal_on(context, network, lambda fault: True, "fault")
+
+
+@when(phrase("the packet loss on the <network> is removed"))
+@when(phrase("the packet loss of <node> on the <network> is removed"))
+def loss_removed(context: ScenarioContext, network: str, node: str | None = None) -> None:
+    name = node and context.node(node)
+    _heal_on(context, network, lambda fault: fault.name in _LOSSES and name in (None, *fault.targets), "packet loss")
+
+
+def _heal_on(context: ScenarioContext, network: str, is_meant: Callable[[Fault], bool], what: str) -> None:
+    named, chosen = set(networks(context.cluster.topology, network)), []
+    for fault in filter(is_meant, (active.fault for active in context.cluster.faults.active)):
+        affected = {*getattr(fault, "networks", ()), getattr(fault, "network", None)} - {None}
+        if affected & named and not affected <= named:
+            raise FaultError(f"{fault.name} affects other networks too, so write: When all faults are healed")
+        if affected & named:
+            chosen.append((fault.name, vars(fault)))
+    if not chosen:
+        raise FaultError(f"no {what} is active on the {network}, so there is nothing to heal")
+    context.faults.heal_any(chosen)
 
 
 @when("failed actions are cleaned up")

@@ -9,7 +9,7 @@ from collections.abc import Sequence
 from dataclasses import asdict
 
 from fenceline.api.scenario import Scenario
-from fenceline.api.step_patterns import phrase, then, when
+from fenceline.api.step_patterns import optional_seconds, phrase, then, then_now_or_within, when
 from fenceline.core.errors import ClusterSilent, Timeout
 from fenceline.core.wait import poll_until
 from fenceline.faults.admin.cluster_software import configuration_digests
@@ -156,20 +156,31 @@ def _expect_stopped(context: ScenarioContext, service: str, node: str | None, wi
 @detects(Harm.NO_RECOVERY)
 def rejoins(context: ScenarioContext, node: str, seconds: str) -> None:
     """Assert that a node is online again. The others still list one that failed or restarted a moment ago."""
-    name, cluster = context.node(node), context.cluster
-    has_vote = cluster.topology.stack.on_corosync and name in cluster.topology.cluster_nodes
+    name = context.node(node)
+    Scenario(context).expect_state(lambda: _why_offline(context, name), f"{name} online again", within_s=float(seconds))
 
+
+@then_now_or_within("all nodes are online")
+@detects(Harm.NO_RECOVERY)
+def all_online(context: ScenarioContext, seconds: str | None = None) -> None:
     def problem() -> str:
-        if not cluster.is_running(name):
-            return "it is not running"
-        view = cluster.agents.quorum_of(name)
-        if (has_vote and not view) or (view and not view["quorate"]):
-            return "it has no quorum"
-        # Pacemaker lists a node as online and pending while only its Corosync runs.
-        online = (member.name for member in cluster.state().members if member.online and not member.pending)
-        return "" if name in online else "the cluster does not list it as online"
+        members = context.cluster.topology.cluster_nodes
+        return next((f"{name}: {why}" for name in members if (why := _why_offline(context, name))), "")
 
-    Scenario(context).expect_state(problem, f"{name} online again", within_s=float(seconds))
+    Scenario(context).expect_state(problem, "all members online", within_s=optional_seconds(seconds))
+
+
+def _why_offline(context: ScenarioContext, node: str) -> str:
+    cluster = context.cluster
+    if not cluster.is_running(node):
+        return "it is not running"
+    has_vote = cluster.topology.stack.on_corosync and node in cluster.topology.cluster_nodes
+    view = cluster.agents.quorum_of(node)
+    if (has_vote and not view) or (view and not view["quorate"]):
+        return "it has no quorum"
+    # Pacemaker lists a node as online and pending while only its Corosync runs.
+    online = (member.name for member in cluster.state().members if member.online and not member.pending)
+    return "" if node in online else "the cluster does not list it as online"
 
 
 @then(phrase(r"the cluster has recovered within <seconds>"))
@@ -177,10 +188,16 @@ def has_recovered(context: ScenarioContext, seconds: str) -> None:
     Scenario(context).expect_recovery(within_s=float(seconds))
 
 
+@when("the cluster has recovered")
 @when(phrase(r"the cluster has recovered within <seconds>"))
-def recovery_awaited(context: ScenarioContext, seconds: str) -> None:
-    """Wait for the recovery from the last action. Later Then steps still cover the earlier When steps."""
-    await_recovery(context, float(seconds))
+def recovery_awaited(context: ScenarioContext, seconds: str | None = None) -> None:
+    """Wait for the recovery from the last action. Later Then steps still cover the earlier When steps.
+
+    Without a deadline, the machines get as long as they had to boot and form the cluster.
+    """
+    topology = context.cluster.topology
+    default_s = topology.boot_time + topology.boot_deadline + topology.form_deadline
+    await_recovery(context, default_s if seconds is None else float(seconds))
 
 
 @then(phrase(r"the outage of <service> was at most <seconds>"))

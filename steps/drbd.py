@@ -8,7 +8,7 @@ from __future__ import annotations
 from typing import cast
 
 from fenceline.api.scenario import Scenario
-from fenceline.api.step_patterns import phrase, then, when
+from fenceline.api.step_patterns import given, optional_seconds, phrase, then, then_now_or_within, when
 from fenceline.faults.storage.drbd import DrbdSplitBrain, repair_split_brain
 from fenceline.model.event import DrbdHandler
 from fenceline.scenario.anchors import replica_behind
@@ -71,11 +71,18 @@ def is_secondary(context: ScenarioContext, node: str, drbd: str, seconds: str) -
     )
 
 
+@then_now_or_within(rf"<node> is (?P<role>primary|secondary) of {_DRBD}")
+@needs("DRBD resource {drbd}")
+def has_role(context: ScenarioContext, node: str, role: str, drbd: str, seconds: str | None = None) -> None:
+    Scenario(context).expect("DRBD role", node=node, drbd=drbd, role=role, within_s=optional_seconds(seconds))
+
+
+@given(phrase(rf"both replicas of {_DRBD} are up to date"))
 @then(phrase(rf"both replicas of {_DRBD} are up to date within <seconds>"))
 @needs("DRBD resource {drbd}")
-def in_sync(context: ScenarioContext, drbd: str, seconds: str) -> None:
+def in_sync(context: ScenarioContext, drbd: str, seconds: str | None = None) -> None:
     """Assert that DRBD reports both replicas as connected and up to date. Their blocks are not compared."""
-    Scenario(context).expect("replicas in sync", drbd=drbd, within_s=float(seconds))
+    Scenario(context).expect("replicas in sync", drbd=drbd, within_s=optional_seconds(seconds))
 
 
 @then(phrase(rf"DRBD reports a split brain of {_DRBD} within <seconds>"))

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from fenceline.api.scenario import Scenario
-from fenceline.api.step_patterns import optional_seconds, phrase, then, then_now_or_within
+from fenceline.api.step_patterns import given, optional_seconds, phrase, then, then_now_or_within
 from fenceline.model.verdict import Harm
 from fenceline.scenario.context import ScenarioContext
 from fenceline.scenario.step_requirements import detects, needs
@@ -24,6 +24,12 @@ def one_vip_owner(context: ScenarioContext, service: str | None = None, seconds:
 def one_mount(context: ScenarioContext, service: str | None = None, seconds: str | None = None) -> None:
     """Like ``one_vip_owner``, for the file systems of the service."""
     Scenario(context).expect("holds", service=service, kind="mount", within_s=optional_seconds(seconds))
+
+
+@then_now_or_within("<service> runs on exactly one node")
+@detects(Harm.DOWNTIME)
+def one_owner(context: ScenarioContext, service: str, seconds: str | None = None) -> None:
+    Scenario(context).expect_running(within_s=optional_seconds(seconds), service=service)
 
 
 @then("no failover occurs")
@@ -50,6 +56,20 @@ def not_fenced(context: ScenarioContext, node: str) -> None:
     Scenario(context).expect_not_fenced(node)
 
 
+@then("exactly one node is fenced")
+@then(phrase("exactly one node is fenced within <seconds>"))
+@needs("fencing")
+def one_fenced(context: ScenarioContext, seconds: str | None = None) -> None:
+    Scenario(context).expect_fenced(within_s=optional_seconds(seconds))
+    at_most_one_fenced(context)
+
+
+@then("at most one node is fenced")
+def at_most_one_fenced(context: ScenarioContext) -> None:
+    """Assert that there is no fence race in which two nodes lose."""
+    Scenario(context).expect("at most one fenced")
+
+
 @then("the cluster keeps quorum")
 @then(phrase("<node> keeps quorum"))
 @needs("quorum")
@@ -57,6 +77,7 @@ def keeps_quorum(context: ScenarioContext, node: str | None = None) -> None:
     Scenario(context).expect("keeps quorum", node=node)
 
 
+@given("the cluster is healthy")
 @then("the cluster is healthy")
 @detects(Harm.NO_RECOVERY)
 def is_healthy(context: ScenarioContext) -> None:

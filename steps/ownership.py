@@ -1,9 +1,9 @@
-"""Then steps about the present state: which node has the VIP, the mount or the service, and which has quorum."""
+"""Steps about states: which node has the VIP, the mount or the service, and which has quorum."""
 
 from __future__ import annotations
 
 from fenceline.api.scenario import Scenario
-from fenceline.api.step_patterns import optional_seconds, then_now_or_within
+from fenceline.api.step_patterns import optional_seconds, phrase, then, then_now_or_within
 from fenceline.model.verdict import Harm
 from fenceline.scenario.context import ScenarioContext
 from fenceline.scenario.step_requirements import detects, needs
@@ -19,6 +19,18 @@ def has_vip(context: ScenarioContext, node: str, service: str | None = None, sec
 @then_now_or_within("<node> does not have the VIP of <service>")
 def lacks_vip(context: ScenarioContext, node: str, service: str | None = None, seconds: str | None = None) -> None:
     Scenario(context).expect_vip(node, present=False, within_s=optional_seconds(seconds), service=service)
+
+
+@then(phrase("<node> never has the VIP"))
+@then(phrase("<node> never has the VIP of <service>"))
+def never_has_vip(context: ScenarioContext, node: str, service: str | None = None) -> None:
+    Scenario(context).expect("never holds", service=service, kind="address", node=node)
+
+
+@then(phrase("the file system is never mounted on <node>"))
+@then(phrase("the file system of <service> is never mounted on <node>"))
+def is_never_mounted(context: ScenarioContext, node: str, service: str | None = None) -> None:
+    Scenario(context).expect("never holds", service=service, kind="mount", node=node)
 
 
 @then_now_or_within("the file system is mounted on <node>")

@@ -27,22 +27,6 @@ def changed_topology_is_up(context: ScenarioContext, topology: str, service: str
     context.bring_up(topology, service, changes)
 
 
-@given("the cluster is healthy")
-def cluster_is_healthy(context: ScenarioContext) -> None:
-    """Check a precondition. If it does not hold, the run is INVALID."""
-    if problems := context.cluster.problems():
-        raise context.precondition_error("a healthy cluster", "; ".join(problems))
-
-
-@given(phrase("<service> runs on <node>"))
-def service_runs_on(context: ScenarioContext, service: str, node: str) -> None:
-    """Check a precondition. It does not move the service. If it does not hold, the run is INVALID."""
-    name, owners = context.node(node), context.state().owners(service)
-    if name not in owners:
-        reason = f"{service} runs on {' and '.join(owners) or 'no node'}, and not on {name}"
-        raise context.precondition_error(f"{service} on {name}", reason)
-
-
 @given(phrase(r'the invariant "(?P<invariant>[^"]+)" is expected to be violated'))
 def violation_expected(context: ScenarioContext, invariant: str) -> None:
     Scenario(context).declare_violation(invariant)

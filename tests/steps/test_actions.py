@@ -73,3 +73,34 @@ def test_a_step_runs_in_the_window_that_it_names(context, monkeypatch):
     monkeypatch.setattr(context.clock, "sleep", calls.append)
     Scenario(context).step('Then 2 seconds pass, counted from "is cut"')
     assert calls == ["is cut", 2.0, "end"]
+
+
+@pytest.mark.parametrize(
+    ("step", "remaining"),
+    [
+        ("I restore the heartbeat network", [("packet-drop", "storage")]),
+        ("I stop dropping packets on the storage network", [("network-cut", None)]),
+        ("the packet loss is removed", [("network-cut", None)]),
+        ("the network is restored", []),
+    ],
+)
+def test_a_healing_step_heals_only_what_it_names(context, monkeypatch, step, remaining):
+    for method in ("inject", "confirm", "heal", "confirm_healed"):
+        monkeypatch.setattr(FAULTS["packet-drop"], method, lambda *_: {})
+    scenario = Scenario(context)
+    scenario.step("When I cut the heartbeat network of rs-01")
+    scenario.step("When I drop 5% of the packets on the storage network")
+    scenario.step(f"When {step}")
+    faults = [active.fault for active in context.cluster.faults.active]
+    assert [(fault.name, getattr(fault, "network", None)) for fault in faults] == remaining
+
+
+@pytest.mark.parametrize(
+    ("step", "message"),
+    [("I restore the heartbeat network", "affects other networks too"), ("the packet loss is removed", "nothing to")],
+)
+def test_a_healing_step_that_fits_no_fault_is_refused(context, step, message):
+    Scenario(context).step("When all networks of rs-01 are cut")
+    with pytest.raises(FaultError, match=message):
+        Scenario(context).step(f"When {step}")
+    assert context.cluster.faults.active

@@ -4,8 +4,10 @@ from __future__ import annotations
 
 import pytest
 
+from fenceline.api.scenario import Scenario
 from fenceline.core.errors import FaultError
-from fenceline.steps import everyday, preconditions
+from fenceline.model.event import Expectation, FaultUnconfirmed, events_of
+from fenceline.steps import everyday
 from tests.steps.colours import A, B, acted, green, keep, red
 
 
@@ -68,14 +70,26 @@ def test_quorum_that_has_come_back_was_not_kept(context, after_fault, emit):
 
 def test_health(context):
     green(everyday.is_healthy, context)
-    preconditions.cluster_is_healthy(context)
     context.cluster.machines["rs-02"].power_off()
     red(everyday.is_healthy, context, match="rs-02 is off")
-    with pytest.raises(FaultError, match="rs-02 is off"):
-        preconditions.cluster_is_healthy(context)
 
 
-def test_a_service_that_is_elsewhere_fails_a_precondition(context):
-    preconditions.service_runs_on(context, "web", A)
-    with pytest.raises(FaultError, match="runs on rs-01, and not on rs-02"):
-        preconditions.service_runs_on(context, "web", B)
+@pytest.mark.parametrize(
+    ("step", "message"),
+    [
+        ("the cluster is healthy", "rs-01 is off"),
+        ("rs-01 has the VIP", "expected the VIP of web only on rs-01"),
+        ("all nodes are online", "rs-01: it is not running"),
+    ],
+)
+def test_a_state_after_given_is_a_precondition(context, held, emit, step, message):
+    for node in ("rs-01", "rs-02"):
+        context.cluster.quorum[node] = {"quorate": True, "members": ["rs-01", "rs-02"]}
+    start_s = context.clock.now()
+    Scenario(context).step(f"Given {step}")
+    assert context.clock.now() == pytest.approx(start_s, abs=0.01)
+    context.cluster.machines["rs-01"].power_off()
+    with pytest.raises(FaultError, match=message):
+        Scenario(context).step(f"Given {step}")
+    assert events_of(FaultUnconfirmed, context.run.log.events())
+    assert not events_of(Expectation, context.run.log.events())

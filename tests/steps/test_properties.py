@@ -152,8 +152,8 @@ class World:
         self.error = "Connection refused"
         self.blip()
 
-    def fence(self) -> None:
-        self.cluster.machines[A].power_off("fence")
+    def fence(self, node: str = A) -> None:
+        self.cluster.machines[node].power_off("fence")
 
     def lose_quorum(self) -> None:
         for node in (A, B):
@@ -233,6 +233,7 @@ CASES = [
     takeover(everyday.one_vip_owner, "web"),
     takeover(everyday.one_mount, "web"),
     takeover(ownership.runs_on, "web", NODE_B),
+    takeover(everyday.one_owner, "web"),
     takeover(append_workload.more_records_acknowledged, "2", "web"),
     takeover(clients.answers_routed, "web"),
     takeover(directors.all_answered, "web"),
@@ -255,6 +256,9 @@ CASES = [
     Case(ownership.cluster_has_quorum, (DEADLINE,), World.regain_quorum, World.lose_quorum),
     Case(ownership.node_has_quorum, (NODE_A, DEADLINE), World.regain_quorum, World.lose_quorum),
     Case(assertions.rejoins, (NODE_B, DEADLINE), World.regain_quorum, World.leave),
+    Case(assertions.all_online, (DEADLINE,), World.regain_quorum, World.leave),
+    Case(everyday.one_fenced, (DEADLINE,), World.fence),
+    Case(drbd.has_role, (NODE_B, "primary", "r0", DEADLINE), PROMOTION),
     Case(assertions.invariant_violated, ("single mount", DEADLINE), SECOND_MOUNT),
     Case(commands.exits_with, ("x", NODE_B, "0", DEADLINE), prints("new"), prints("busy")),
     Case(commands.output_contains, ("x", NODE_B, "contains", "new", DEADLINE), prints("new")),
@@ -272,6 +276,10 @@ CASES = [
     Case(cluster_fs.reads_differ, ("web",), lambda world: world.lose_records(B), is_wanted=True, is_cluster_fs=True),
     Case(assertions.is_not_fenced, (NODE_A, "2"), World.fence),
     Case(everyday.not_fenced, (NODE_A,), World.fence),
+    Case(everyday.at_most_one_fenced, (), lambda world: world.fence(B), World.fence),
+    Case(everyday.one_fenced, (), lambda world: world.fence(B), World.fence),
+    Case(ownership.never_has_vip, (NODE_B,), World.excursion),
+    Case(ownership.is_never_mounted, (NODE_B,), World.excursion),
     Case(everyday.no_failover, (), World.excursion),
     Case(everyday.stays_on, ("web", NODE_A), World.excursion),
     Case(everyday.keeps_quorum, (), World.lose_quorum),

@@ -51,6 +51,7 @@ prints `read as:` under each step that used one.
 | The only service or DRBD resource needs no name | `the service stays on node1`, `no data is lost` |
 | A fault that names no network affects all networks | `I drop 30% of packets on node1` |
 | A `Then` step that needs a deadline and has none gets the failover budget | `node1 rejoins the cluster` |
+| After `Given`, a state is a precondition. If it does not hold, the run is INVALID | `Given node1 has the VIP` |
 | A `Then` step may count from an earlier step, named by a part of its text | `nobody is fenced, counted from "hangs"` |
 
 A duration counts from the injection. A fault is healed only after it is confirmed, which takes some seconds for a

@@ -289,13 +289,19 @@ class Scenario:
         return max((math.inf if incident.end_ns is None else incident.seconds for incident in so_far), default=0.0)
 
     @_step("then")
-    def expect_running(self, node: str, *, within_s: float | None = None, service: str | None = None) -> None:
-        """Expect that the cluster runs the service on `node`, and that it answers."""
-        cluster, name, service = self._context.cluster, self.node(node), self._service(service)
-        is_exclusive = cluster.topology.services[service].active == "one"
+    def expect_running(
+        self, node: str | None = None, *, within_s: float | None = None, service: str | None = None
+    ) -> None:
+        """Expect that the cluster runs the service on `node`, or else on exactly one node, and that it answers."""
+        cluster, wanted, service = self._context.cluster, node and self.node(node), self._service(service)
+        is_exclusive = not wanted or cluster.topology.services[service].active == "one"
         resources = {f"{kind} {value}" for kind, value in ownership_keys(cluster.topology, service)}
 
         def problem() -> str:
+            owners = [wanted] if wanted else cluster.state().owners(service)
+            if len(owners) != 1:
+                return f"the cluster runs it on {' and '.join(owners) or 'no node'}"
+            (name,) = owners
             powered = (
                 each for each in cluster.topology.service_nodes if cluster.machine(each).power() is not Power.OFF
             )
@@ -307,7 +313,7 @@ class Scenario:
             is_probed = service in cluster.client.services
             return "it does not answer" if is_probed and not cluster.services.is_answering(service) else ""
 
-        self.expect_state(problem, f"{service} running on {name}", within_s=within_s)
+        self.expect_state(problem, f"{service} running on {wanted or 'one node'}", within_s=within_s)
 
     @_step("then")
     def expect_vip(

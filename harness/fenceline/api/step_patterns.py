@@ -161,12 +161,13 @@ def then(pattern: str | parsers.StepParser) -> Callable[[Callable], Callable]:
 
 
 def then_now_or_within(text: str) -> Callable[[Callable], Callable]:
-    """Register a Then step as the ``phrase`` ``text``, alone and followed by "within N seconds".
+    """Register a Then step about a state as the ``phrase`` ``text``, alone and followed by "within N seconds".
 
-    The function's parameter ``seconds`` must default to None.
+    After Given, ``text`` is a precondition. The function's parameter ``seconds`` must default to None.
     """
 
     def register(function: Callable[..., Any]) -> Callable[..., Any]:
+        step_decorator("given", phrase(text), stacklevel=3)(function)
         for variant in (f"{text} within <seconds>", text):
             step_decorator("then", phrase(variant), stacklevel=3)(function)
         return function

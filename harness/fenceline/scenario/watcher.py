@@ -95,8 +95,13 @@ class Watcher:
         Raises:
             NotMet: If the log so far fails it. The scenario cannot go on then.
             NotDecided: If the log so far does not decide it.
+            FaultError: If a Given step expects a state that does not hold now. The verdict is then INVALID.
         """
         __tracebackhide__ = True
+        is_state = self._predicate.mode is Mode.EVENTUALLY and not self._has_deadline
+        if is_state and self._context.windows.is_setting_up:
+            self._check_precondition()
+            return
         expectation, outcome = self._wait_for_deadline() if self._has_deadline else self._wait_out()
         self._log.add(expectation)
         self._context.windows.note_expectation(expectation.predicate)
@@ -106,6 +111,14 @@ class Watcher:
         error = (NotMet if outcome.verdict is Verdict.FAIL else NotDecided)(outcome.message)
         error.expectation = expectation.id
         raise error
+
+    def _check_precondition(self) -> None:
+        if self._look:
+            self._look()
+        _, outcome = self._decide(self._clock.now_ns())
+        if outcome.verdict is not Verdict.PASS:
+            seen = outcome.observation
+            raise self._context.precondition_error(seen.what, f"expected {seen.what}; {seen.doubt or seen.detail}")
 
     def _wait_out(self) -> tuple[Expectation, Outcome]:
         if self._expectation.seconds is None:

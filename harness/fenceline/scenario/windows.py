@@ -100,6 +100,11 @@ class Windows:
             self._groups.append([])
 
     @property
+    def is_setting_up(self) -> bool:
+        """Whether the current step is a Given step."""
+        return self._kind == "given"
+
+    @property
     def last_action(self) -> Action:
         """The latest action of any kind. When steps that wait for something look back to it."""
         return next((group[-1] for group in reversed(self._groups) if group), self._start)

@@ -57,6 +57,7 @@ class NetworkCut(DropsPackets, OnNode):
     inject_steps: ClassVar[tuple[StepText, ...]] = (
         StepText("the <networks> of <node> is cut"),
         StepText("all networks of <node> are cut", networks=_all_networks),
+        StepText("all packets of <node> on the <networks> are dropped"),
     )
     heal_steps: ClassVar[tuple[StepText, ...]] = (
         StepText("the networks of <node> are restored"),

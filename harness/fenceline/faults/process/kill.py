@@ -26,6 +26,7 @@ if TYPE_CHECKING:
 #: This module's section of the fault reference: title, how the faults are injected, how they are healed.
 FAMILY = ("Process and CPU", "inside the guest", "the fault ends by itself, or the cluster repairs it")
 
+_HEAL_STEPS = (StepText("the CPU load is removed"), StepText("the CPU load of <node> is removed"))
 _CHILD_EXIT_TIMEOUT_S = 3.0  # time that the children of a killed process may take to exit
 
 
@@ -44,6 +45,7 @@ class CpuOverload(Load):
     name: ClassVar[str] = "cpu-overload"
     samples: ClassVar[tuple[str, ...]] = ("node={active}", "node={storage-host}")
     inject_steps: ClassVar[tuple[StepText, ...]] = (StepText("the CPU of <node> is overloaded for <seconds>"),)
+    heal_steps: ClassVar[tuple[StepText, ...]] = _HEAL_STEPS
 
     def impact(self, topology: Topology) -> Impact:
         return common_impacts.node_starved(topology, self.node)
@@ -68,6 +70,7 @@ class CpuLoad(Load):
     # Excluded from chaos: it costs the host a CPU while it lasts, and gives the cluster nothing to react to.
     chaos_samples: ClassVar[tuple[str, ...]] = ()
     inject_steps: ClassVar[tuple[StepText, ...]] = (StepText("the CPU of <node> is <percent> % busy for <seconds>"),)
+    heal_steps: ClassVar[tuple[StepText, ...]] = _HEAL_STEPS
 
     def impact(self, topology: Topology) -> Impact:
         return Impact()

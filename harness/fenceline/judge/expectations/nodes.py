@@ -34,10 +34,11 @@ from fenceline.model.event import (
 from fenceline.model.verdict import Harm
 
 _DRBD = ("DRBD resource {drbd}",)
+_NOUNS = {"address": "VIP", "mount": "file system"}
 #: The kinds of events after which a state may be different.
 _CHANGES = (
     *("power.on", "power.off", "power.paused", "power.resumed", "agent.start", "quorum", "mount", "address", "listen"),
-    *("drbd.connection", "drbd.disk", "drbd.oos"),
+    *("drbd.connection", "drbd.disk", "drbd.oos", "drbd.role"),
 )
 
 
@@ -68,6 +69,10 @@ def _lasting(history: History, window: Expectation, what: str, problem: Callable
 # -- fencing --
 
 
+def _target(fencing: Event) -> str:
+    return fencing.target if isinstance(fencing, ConsideredFenced) else str(fencing.node)
+
+
 def _fencings(history: History, window: Expectation, node: str | None) -> Iterator[Event]:
     """Yield the events that show a fencing of ``node``, or of any node.
 
@@ -79,7 +84,7 @@ def _fencings(history: History, window: Expectation, node: str | None) -> Iterat
         return isinstance(last, PoweredOff) and not is_fencing(last)
 
     for event in history.events_of("power.off", "scsi.key", "fenced", "bmc.done"):
-        target = event.target if isinstance(event, ConsideredFenced) else str(event.node)
+        target = _target(event)
         if isinstance(event, ConsideredFenced) and history.topology.attached:
             # The node may be back before its power cut is known.
             is_fenced = bool(history.of(PoweredOff, target, Span(window.since_ns, window.t_ns)))
@@ -105,11 +110,20 @@ def fenced(history: History, window: Expectation, node: str | None = None) -> Ob
 @predicate("not fenced", Mode.NEVER, Watch.REST, Harm.INTERRUPTION)
 def not_fenced(history: History, window: Expectation, node: str | None = None) -> Observation:
     """No node is fenced, or at least not `node`."""
+    what = f"{node} not fenced" if node else "nobody fenced"
+    return _never(what, window, list(_fencings(history, window, node)), lambda event: f"{_target(event)} was fenced")
+
+
+@predicate("at most one fenced", Mode.ALWAYS, Watch.REST, Harm.INTERRUPTION)
+def at_most_one_fenced(history: History, window: Expectation) -> Observation:
+    """No second node is fenced. The first one may be fenced again."""
+    fencings = [event for event in _fencings(history, window, None) if event.t_ns >= window.since_ns]
+    others = [event for event in fencings if _target(event) != _target(fencings[0])]
     return _never(
-        f"{node} not fenced" if node else "nobody fenced",
+        "at most one node fenced",
         window,
-        list(_fencings(history, window, node)),
-        lambda event: f"{event.target if isinstance(event, ConsideredFenced) else event.node} was fenced",
+        others,
+        lambda event: f"{_target(fencings[0])} and {_target(event)} were fenced",
     )
 
 
@@ -157,6 +171,10 @@ def keeps_quorum(history: History, window: Expectation, node: str | None = None)
 # -- resources --
 
 
+def _keys(history: History, service: str, kind: str) -> list[Key]:
+    return [key for key in resource_keys(history.topology.services[service]) if key[0] == kind]
+
+
 def _holders(history: History, key: Key, ns: int) -> list[str]:
     """Return the nodes that hold ``key``. A paused one does: it carries on when it resumes."""
     holders = {held.node for held in history.held(key) if held.span.holds_at(ns)}
@@ -167,8 +185,7 @@ def _holding(
     history: History, window: Expectation, service: str, kind: str, wanted: Callable[[list[str]], bool], whom: str
 ) -> Observation:
     """Observe that the holders of each resource of ``kind`` are ``wanted``, and that one of them, if any, runs."""
-    keys = [key for key in resource_keys(history.topology.services[service]) if key[0] == kind]
-    noun = "VIP" if kind == "address" else "file system"
+    keys, noun = _keys(history, service, kind), _NOUNS[kind]
     if not keys:
         return Observation(f"the {noun} {whom}", doubt=f"{service} has no {noun}")
 
@@ -190,7 +207,7 @@ def holds(
 ) -> Observation:
     """`node`, or else one node, holds the service's resources of the `kind` "address" or "mount"."""
     whom = f"{'only ' * exclusive}on {node or 'one node'}"
-    keys = (key for key in resource_keys(history.topology.services[service]) if key[0] == kind)
+    keys = _keys(history, service, kind)
     node = node or first(holder for key in keys for holder in _holders(history, key, window.t_ns))
 
     def is_wanted(holders: list[str]) -> bool:
@@ -203,6 +220,17 @@ def holds(
 def does_not_hold(history: History, window: Expectation, service: str, kind: str, node: str) -> Observation:
     """`node` holds none of the service's resources of the `kind` "address" or "mount"."""
     return _holding(history, window, service, kind, lambda holders: node not in holders, f"not on {node}")
+
+
+@predicate("never holds", Mode.NEVER, Watch.REST)
+def never_holds(history: History, window: Expectation, service: str, kind: str, node: str) -> Observation:
+    """`node` at no time holds a resource of that `kind`, in the whole scenario unless the step names its start."""
+    what, keys = f"the {_NOUNS[kind]} of {service} never on {node}", _keys(history, service, kind)
+    during = Span(window.since_ns if window.is_named else history.ready_ns, window.t_ns)
+    for key in keys:
+        for held in (held for held in history.held(key, node) if held.span.touches(during)):
+            return Observation(what, held.span.start_ns, f"{node} had {describe_resource(key)}")
+    return Observation(what, doubt="" if keys else f"{service} has no {_NOUNS[kind]}")
 
 
 @predicate("stopped", Mode.EVENTUALLY, Watch.REST)
@@ -234,19 +262,34 @@ def stopped(history: History, window: Expectation, service: str, node: str | Non
 # -- DRBD --
 
 
+def _drbd_report(history: History, cls: type[E], node: str, drbd: str, ns: int) -> E | None:
+    """Return what ``node`` has last reported since it booted, or None if it is not running at ``ns``."""
+    off = history.last(PoweredOff, node, ns)
+    reports = history.of(cls, node, Span(off.t_ns if off else history.start_ns, ns))
+    return first(filter(is_event(cls, resource=drbd), reversed(reports))) if history.power_at(node, ns) == ON else None
+
+
+@predicate("DRBD role", Mode.EVENTUALLY, Watch.REST, needs=_DRBD)
+def drbd_role(history: History, window: Expectation, node: str, drbd: str, role: str) -> Observation:
+    """`node` runs, and has the `role` "primary" or "secondary"."""
+
+    def problem(ns: int) -> str:
+        report = _drbd_report(history, DrbdRole, node, drbd, ns)
+        actual = report.role.lower() if report else "not running DRBD"
+        return "" if actual == role else f"it is {actual}"
+
+    return _lasting(history, window, f"{node} {role} of {drbd}", problem)
+
+
 @predicate("replicas in sync", Mode.EVENTUALLY, Watch.REST, Harm.NO_RECOVERY, _DRBD)
 def replicas_in_sync(history: History, window: Expectation, drbd: str) -> Observation:
     """Both replicas report that they are connected and up to date. Their blocks are not compared."""
 
     def is_in_sync(node: str, ns: int) -> bool:
-        off = history.last(PoweredOff, node, ns)
-        since_boot = Span(off.t_ns if off else history.start_ns, ns)
-
-        def last(cls: type[E]) -> E | None:
-            return first(filter(is_event(cls, resource=drbd), reversed(history.of(cls, node, since_boot))))
-
-        link, disk, backlog = last(DrbdConnection), last(DrbdDisk), last(DrbdBacklog)
-        if not (link and disk and backlog) or history.power_at(node, ns) != ON:
+        link = _drbd_report(history, DrbdConnection, node, drbd, ns)
+        disk = _drbd_report(history, DrbdDisk, node, drbd, ns)
+        backlog = _drbd_report(history, DrbdBacklog, node, drbd, ns)
+        if not (link and disk and backlog):
             return False
         return link.connection == "Connected" and disk.disk == disk.peer_disk == "UpToDate" and backlog.kib == 0
 

@@ -36,7 +36,7 @@ def _rewritten(tokens: Tokens, old: Tokens, new: Tokens) -> Tokens | None:
         return None
     removed, added = _without(old, new)
     rest, _ = _without(tokens, removed)
-    present = {token.word for token in rest if token.word in ARGUMENTS}
+    present = {token.word for token in rest if token.word in (*ARGUMENTS, "packet")}  # "packet loss" is not total
     return None if any(token.word in present for token in added) else (*rest, *added)
 
 

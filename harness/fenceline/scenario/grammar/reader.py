@@ -48,6 +48,7 @@ _MAX_SIMILARITY_GAP = 0.15  # to the best suggestion
 _NO_SUGGESTION = f"list of all steps: `fenceline steps [WORD]`, or {documentation('reference/steps.md')}"
 #: How much a token counts towards the similarity of two steps. Other terms count 1.
 _WEIGHTS = dict.fromkeys(ARGUMENTS, 0.4) | dict.fromkeys(("to", "from", "by", "for", "within", "and", "all"), 0.2)
+_WEIGHTS["fence_first"] = 4
 #: Two steps that share only these are not alike.
 _VAGUE_TERMS = {*_WEIGHTS, "no", stem("node"), "cluster", "one", "exactly", "can"}
 _NEGATIVE, _HEALING = (set(meaning_of(pattern_tokens(terms))) for terms in (vocabulary.NEGATIVE, vocabulary.HEALING))
@@ -116,13 +117,22 @@ def _injects(definition: Any) -> bool:
     return bool(getattr(definition.step_func, "faults", ())) or "(?P<parameters>" in definition.parser.name
 
 
+def _needs(definition: Any) -> set[str]:
+    """Return what a step requires of the topology, whatever its arguments."""
+    function = definition.step_func
+    needs = *getattr(function, "needs", ()), *getattr(function, "needs_of", lambda arguments: ())({})
+    return {need for need in needs if "{" not in need}
+
+
 def _polarity(kind: str, meaning: Meaning) -> tuple[bool, bool]:
-    """Return (whether a step is negated, whether it heals or is about two owners). Opposites differ in this."""
+    """Return two flags in which opposites differ: negation, and healing, two owners or the secondary role."""
     negative = _NEGATIVE if kind != "when" else {"no", "never", "without"}
     is_negated = (
         sum(word in negative or bool(re.match("un(?!plug|der|it$|til$)|non", word)) for word in meaning) % 2 == 1
     )
-    return is_negated, "two" in meaning if kind == "then" else not _HEALING.isdisjoint(meaning)
+    return is_negated, not {"two", "both", "secondary"}.isdisjoint(
+        meaning
+    ) if kind == "then" else not _HEALING.isdisjoint(meaning)
 
 
 def _similarity(one: Meaning, other: Meaning) -> float:
@@ -237,17 +247,21 @@ class StepReader:
 
     def _candidates(self, kind: str, text: str) -> Iterator[tuple[float, Any, Form, Tokens]]:
         """Yield (similarity, definition, form, tokens) for the forms that resemble a rewriting of ``text``."""
+        offered = self._names.capabilities
+        usable = [each for each in self._forms if offered is None or all(map(offered.__contains__, _needs(each[0])))]
         for written in analyses(text, self._names)[:2]:
             same = equivalents(written)
             for tokens, depth in (guesses(written) | same).items():
                 meaning, is_equivalent = meaning_of(tokens), tokens in same
                 words, polarity = set(meaning), _polarity(kind, meaning)
-                for definition, form in self._forms:
+                for definition, form in usable:
                     if definition.type not in (None, kind):
                         is_relevant = is_equivalent and meaning == form.meaning  # only the keyword is wrong
                     else:  # a hint leads to one step, and may have turned a negation into a word such as "stop"
                         spare = words - {*_WEIGHTS} - form.terms
-                        is_hinted = form.terms <= words and len(spare) < 2 and spare.isdisjoint(_NEGATIVE)
+                        is_hinted = (
+                            form.terms <= words and len(spare) < max(2, len(form.terms)) and spare.isdisjoint(_NEGATIVE)
+                        )
                         is_relevant = is_equivalent or is_hinted
                     if not is_relevant or words.isdisjoint(form.terms - _VAGUE_TERMS):
                         continue

@@ -5,7 +5,7 @@ from __future__ import annotations
 import functools
 import re
 from collections import Counter
-from collections.abc import Iterator, Mapping
+from collections.abc import Collection, Iterator, Mapping
 from dataclasses import dataclass, field
 from decimal import Decimal
 from typing import NamedTuple
@@ -54,6 +54,8 @@ _SPELLINGS = (
     (r"^(i \w+) (.+?)((?: back)? (?:on|off|up|down|in|back|online))(?=(?: again)?(?: for TIME)?$)", r"\1\3 \2"),
     (r"^i run\b", "i execute"),
     (r"\bgoes\b", "go"),
+    (r"\bthe power on\b", "the power of"),
+    (r"\bno mount\b", "never mount"),  # unlike "is not mounted", this is no state
     (r"\b(?:fenc|stonith)\w* (?:(?:should|must|happens?|occurs?|completes?) )*before\b", "fence_first"),
 )
 
@@ -83,12 +85,16 @@ class Names:
         networks: {a network's name or alias: its name}
         others: {the name of a service, application, daemon or DRBD resource: (the term that it implies, its argument)}
         defaults: {a placeholder: its only possible value}. The deadline ``seconds`` is the failover budget.
+        capabilities: What the topology offers, or None if that is unknown.
+        is_pair: Whether "both nodes" are all members.
     """
 
     nodes: tuple[str, ...] = ()
     networks: Mapping[str, str] = field(default_factory=dict)
     others: Mapping[str, tuple[str, str]] = field(default_factory=dict)
     defaults: Mapping[str, str] = field(default_factory=dict)
+    capabilities: Collection[str] | None = None
+    is_pair: bool = False
 
     @classmethod
     def of(cls, topology: Topology) -> Names:
@@ -110,7 +116,7 @@ class Names:
         budgets_s = {f"{service.failover_budget:g}" for service in topology.services.values()}
         choices = {"service": topology.services, "drbd": replicated, "resource": replicated, "seconds": budgets_s}
         defaults = {placeholder: min(values) for placeholder, values in choices.items() if len(values) == 1}
-        return cls(tuple(topology.nodes), networks, others, defaults)
+        return cls(tuple(topology.nodes), networks, others, defaults, capabilities, len(topology.cluster_nodes) == 2)
 
 
 def stem(word: str) -> str:
@@ -141,6 +147,10 @@ def _argument_rules(names: Names, quotes: str) -> Iterator[tuple[str, str, Token
     for name, (term, value) in sorted(names.others.items(), key=lambda item: -len(item[0])):
         yield rf'(?-i:"{re.escape(name)}"|{re.escape(name)})(?! {_LINK}\b)', term, Token(NAME, value)
     yield r'the node (?:running|hosting|that runs) "([^"]+)"', "", Token(NODE, 'the node that serves "{}" now')
+    yield "the node (?:running|hosting|that runs) the service", "", Token(NODE, "the node that serves now")
+    if {"service", "drbd"} <= names.defaults.keys():  # not in "NODE is the DRBD primary"
+        serving = rf"(?<!is )(?<!be )(?<!comes )(?<!come )(?<!to )the (?:current )?DRBD primary(?: {_MACHINE})?"
+        yield serving, "", Token(NODE, "the node that serves now")
     for role, pattern in _ROLES.items():
         yield pattern, "", Token(NODE, role)
     yield f"(?-i:({ROLE}))", "", Token(NODE, "{}")
@@ -152,7 +162,7 @@ def _argument_rules(names: Names, quotes: str) -> Iterator[tuple[str, str, Token
     for name in names.nodes:
         yield rf'(?:(?:the )?{_MACHINE} )?(?-i:"{re.escape(name)}"|{re.escape(name)})', "", Token(NODE, f"node {name}")
     yield rf"(?:node )?({_MACHINE}-?\d+)", "", Token(NODE, "node {}")  # so that the message lists the topology's nodes
-    vague = "failed|fenced|crashed|isolated|dead|new active|same|affected|partitioned|minority|hung|frozen"
+    vague = r"\w+ed(?:[ -](?:off|down))?|dead|new active|same|minority|hung|frozen"
     yield rf"(?:the|that) (?:(?:{vague}) )?node|it|the minority (?:partition|side)", "", Token(NODE, NODE, True)
     for role, aliases in _NETWORK_ROLES.items():
         yield rf"(?:{aliases})(?: {_LINK})+", "", Token(NETWORK, f"{role} network")
@@ -270,6 +280,9 @@ def analyses(text: str, names: Names) -> list[tuple[Token, ...]]:
 
     A name from the topology may also be an ordinary word or a command, and a command may contain quotes.
     """
+    text = text if names.is_pair else re.sub(r"\bboth (?=(?:cluster )?nodes)", "two ", text)
+    # For one node, this is another fault than a partial loss.
+    text = re.sub(r"\b100 ?(?:%|percent) (?:of )?(?:the |its |all )?(?=packet)", "all ", text)
     plain = Names(names.nodes, names.networks, {}, names.defaults)
     ways = (names, _QUOTES), (plain, _QUOTES), (Names(names.nodes), _NESTED_QUOTES)
     return list(dict.fromkeys(_tokens(text, _compiled(*way)) for way in ways))

@@ -9,7 +9,7 @@ from __future__ import annotations
 #: Articles, auxiliary verbs and adverbs, which never change what a step means.
 GRAMMATICAL = (
     "a an the its their is are was were be been being has have had do does did should must shall will get gets got "
-    "there then now still successfully automatically immediately already currently completely , ."
+    "there then now still successfully automatically immediately already currently completely yet , ."
 )
 #: Prepositions that only attach an argument. Unlike "to", "from", "by", "for" and "within", they give it no role.
 LINKING = "of on in at into"
@@ -31,8 +31,9 @@ SYNONYMS = {
     "node": "somebody, someone, some node, machine, host, member, cluster node, cluster member",
     "one node": "one of all node, one owner",
     "only one node": "single node, single owner",
-    "two node": "both node, more than one node, multiple node, several node, two owner, more than one owner, twice",
-    "never two node": "at most one node, no more than one node, at most one owner",
+    "two node": "more than one node, multiple node, several node, two owner, more than one owner, twice",
+    "at_most one node": "no more than one node, at most one owner",
+    "exactly one node": "exactly once, only once, exactly one owner",
     "always": "at all time, at any time, at any point, ever, throughout, whole time",
     "at_once": "at once, at same time, simultaneously, concurrently",
     "repeatedly": "again and again",
@@ -55,6 +56,8 @@ SYNONYMS = {
     "online": "back online, come online, come back online, bring online, bring back online, brought back online",
     # machines and processes
     "power cut": "power off, power down, switch off, turn off, poweroff, power outage, pull plug, pull power plug",
+    "fence device": "bmc, ipmi, ipmi interface, ipmi device",
+    "by fence device": "via ipmi, through ipmi, over ipmi, using ipmi, via bmc, through bmc",
     "power": "power cable, power cord, power supply, power to",
     "power_on": "power on, power up, switch on, turn on, power back on, power back up, switch back on, turn back on",
     "shutdown": "shut down",
@@ -68,16 +71,17 @@ SYNONYMS = {
     "cluster software": "cluster stack, cluster service",
     "standby": "standby mode",
     "maintenance": "maintenance mode",
-    "cpu": "processor",
-    "busy": "load, usage, utilization, utilisation, stress, saturate, peg, max out, heavy load, high load",
+    "cpu": "processor, cpu core, all cpu, all cpu core",
+    "busy": "load, usage, utilization, utilisation, heavy load, high load",
+    "saturate": "stress, peg, max out, fully load",
     "disk": "backing disk, backing device, local disk",
-    "fence device": "bmc, ipmi, ipmi interface, ipmi device",
     # networks
     "cut": "sever, block, break, broken, cut off",
-    "unplug": "pull",
-    "restore": "reconnect, unblock, plug in, plug back in, re establish, reestablish",
+    "unplug": "pull, pull out, yank",
+    "restore": "reconnect, unblock, plug in, plug back in, plug back into, re establish, reestablish",
     "heal": "repair, fix, resolve, undo, undone, revert",
-    "remove packet drop": "stop drop packet, stop packet lose, stop packet loss",
+    "remove": "clear, lift",
+    "packet lose": "packet loss",
     "split": "partition",
     "isolate": "separate",
     "other": "rest, rest of cluster, peer, other node, all other node",
@@ -88,12 +92,14 @@ SYNONYMS = {
     "NODE": "to and from NODE",
     "fault": "injected fault",
     "pass": "elapse, go by",
-    "wait": "wait for, sleep, sleep for",
+    "wait": "wait for, wait until, sleep, sleep for",
+    "settle": "stabilize, stabilise",
     # assertions
     "service": "resource, resource group, application, website",
     "vip": "virtual ip, floating ip, service ip, cluster ip, vip address, virtual ip address, floating ip address",
     "filesystem": "file system, shared filesystem, shared file system",
     "no mount": "unmount",
+    "no vip": "release vip, give up vip",
     "fence": "stonith, shot",
     "failover": "fail over, switch over",
     "failback": "fail back",
@@ -117,6 +123,7 @@ SYNONYMS = {
     "acknowledge": "commit, confirm",
     "survive": "preserve, intact",
     "sync": "up to date, uptodate, synchronize, synchronise, resync, resynchronize, resynchronise",
+    "secondary": "demote",
     "drbd": "both replica, both drbd replica, drbd replica, drbd device, drbd resource, drbd volume",
     "drbd link": "replication link, drbd connection, drbd replication, drbd replication link",
 }
@@ -124,13 +131,18 @@ SYNONYMS = {
 #: Terms that, in any order, mean the same as others. A NAME or NETWORK that only the key has gets its default.
 IDIOMS = {
     "": "cause",
+    "no": "no any",
+    "two node": "both node",
+    "all node": "both node",
     "NAME": "service, all service, service NAME",
     # machines
     "NODE power cut": "NODE crash, NODE power lose, NODE power fail, NODE power unplug, NODE power kill, "
-    "NODE power failure, NODE abrupt power cut, NODE abrupt crash, NODE abrupt shutdown, NODE power remove",
+    "NODE power failure, NODE abrupt power cut, NODE abrupt crash, NODE abrupt shutdown, NODE power remove, "
+    "NODE power disconnect",
     "NODE power_on": "NODE power restore, NODE power restore to, NODE power back, NODE boot, NODE boot up, NODE start",
-    "all node power cut at_once": "all node power cut, two node power cut at_once",
-    "all node power_on": "cluster power_on",
+    "all node power cut at_once": "all node power cut, all node power lose, all node power lose at_once, "
+    "cluster power cut, cluster power lose",
+    "all node power_on": "cluster power_on, all node power restore, all node power restore to",
     "NODE panic": "kernel NODE crash, kernel NODE panic",
     "NODE reboot": "NODE restart, NODE graceful reboot",
     "NODE reset": "NODE abrupt reboot, NODE abrupt reset",
@@ -139,6 +151,11 @@ IDIOMS = {
     "cpu NUMBER % busy": "cpu NUMBER %, cpu busy to NUMBER %, cpu overload NUMBER %, cpu overload to NUMBER %, "
     "cpu busy with NUMBER %, cpu busy by NUMBER %, cpu overload with NUMBER %, cpu overload by NUMBER %, "
     "cpu put busy NUMBER %, cpu run NUMBER %, under cpu busy NUMBER %",
+    "cpu 100 % busy": "cpu saturate",
+    "cpu busy": "cpu saturate",
+    "fence device stop answer": "fence device no answer",
+    "cpu busy remove": "cpu busy stop, cpu busy end, cpu overload stop, cpu overload end, cpu overload remove, "
+    "cpu busy healthy, cpu busy remove from, cpu overload remove from",
     # processes
     "daemon kill": "daemon crash, process daemon kill, process daemon crash, daemon abrupt kill",
     "daemon hang": "process daemon hang",
@@ -150,10 +167,11 @@ IDIOMS = {
     "NAME command run": "NAME execute, NAME command execute",
     # networks
     "NETWORK cut": "NETWORK down, NETWORK fail, NETWORK lose, NETWORK unplug, NETWORK disconnect, NETWORK failure, "
-    "NETWORK disconnect from, NETWORK isolate from, NETWORK unplug from",
+    "NETWORK disconnect from, NETWORK isolate from, NETWORK unplug from, NETWORK interrupt, NETWORK cut from",
+    "NETWORK all packet drop": "NETWORK drop",
     "NODE whole network cut": "NODE isolate, NODE disconnect",
     "NETWORK split": "cluster split",
-    "NETWORK restore": "NETWORK heal, NETWORK back, NETWORK up, NETWORK healthy",
+    "NETWORK restore": "NETWORK heal, NETWORK back, NETWORK up, NETWORK healthy, NETWORK plug back",
     "NODE NETWORK restore": "NODE restore to NETWORK",
     "NETWORK split NODE and other": "NODE split from other NETWORK, NODE isolate from other NETWORK, "
     "NETWORK split isolate NODE",
@@ -166,8 +184,9 @@ IDIOMS = {
     "NETWORK fall apart all node alone": "NETWORK cut between all node, NETWORK split between all node",
     "split heal": "whole network split heal, split remove, split end",
     "all fault heal": "all heal, all fault remove, all fault clear",
-    "packet drop": "packet lose, cause packet lose to",
+    "packet drop": "packet lose, cause packet lose to, packet lose to, interface packet drop",
     "packet lose": "packet drop",
+    "packet lose remove": "packet lose stop, packet lose heal, packet lose end, packet lose remove from",
     "100 % packet drop": "all packet drop",
     "NUMBER % NETWORK packet drop": "NUMBER % NETWORK drop, NUMBER % NETWORK lose",
     "packet late": "late, cause late to",
@@ -183,15 +202,15 @@ IDIOMS = {
     "NAME failover to NODE": "failover to NODE, NAME takeover NODE, takeover NODE, NAME takeover by NODE, "
     "vip takeover NODE, vip takeover by NODE, NODE become the active node",
     "NAME failover within TIME": "failover within TIME",
-    "NAME run NODE": "NAME NODE, NAME active NODE, NAME up and run NODE, NAME answer from NODE, "
-    "NODE is the active node",
-    "NAME stay NODE": "NAME stay run NODE",
+    "NAME run NODE": "NAME NODE, NAME active NODE, NAME up and run NODE, NAME start NODE, NODE is the active node",
+    "NAME stay NODE": "NAME stay run NODE, vip stay NODE, NAME vip stay NODE, NAME stay active NODE",
     "NAME restart place": "NAME restart",
     "NAME answer": "NAME up, NAME back, NAME online, NAME healthy, NAME restore, NAME become answer, vip answer, "
-    "NAME client can reach, NAME answer to client, NAME up and run, NAME back answer",
+    "NAME client can reach, NAME answer to client, NAME up and run, NAME back answer, "
+    "NAME answer from the client, NAME answer from client, NAME answer through",
     "NAME no answer for TIME": "NAME down for TIME, NAME stay down for TIME",
     "NAME no interrupt": "NAME stay answer, NAME stay up, NAME stay online, NAME never interrupt, no downtime, "
-    "NAME no downtime, no interrupt, NAME stay answer without interrupt",
+    "NAME no downtime, no interrupt, NAME stay answer without interrupt, no client hear interrupt",
     "downtime": "client hear downtime, client cause downtime, client downtime, the client hear downtime",
     "at_most": "no exceed, stay at_most",
     "downtime at_most TIME": "downtime within TIME, downtime stay within TIME, down for at_most TIME, "
@@ -199,20 +218,25 @@ IDIOMS = {
     # owners
     "vip": "vip acquire, vip present, vip run, vip active",
     "NODE vip": "only NODE vip",
+    "NODE never vip": "NODE no vip takeover, NODE never vip takeover",
     "NODE filesystem mount only": "NODE filesystem mount exclusively",
     "exactly one node": "one node, only one node, one and only one node",
-    "never two node": "no two node, never two node at_once, no two node always, only one node always",
+    "never two node": "at_most one node, no two node, never two node at_once, no two node always, only one node always",
     "fail count exactly NUMBER": "fail count NUMBER",
     "node fence": "fence",
+    "at_most one node fence": "all node no fence all other, no two node fence, never two node fence",
     "NODE fence": "NODE fence by cluster, NODE cluster fence",
     "no fence for TIME": "no fence within TIME",
     "nothing taken over before fence": "fence_first takeover, fence_first failover, fence_first any takeover",
-    "no split_brain": "never split_brain",
+    "no split_brain": "never split_brain, no drbd split_brain, no drbd report split_brain, no split_brain detect",
     "cluster quorum": "quorum",
     "cluster no quorum": "cluster lose quorum, no node quorum",
-    "stay quorum": "no lose quorum, never lose quorum",
+    "stay quorum": "no lose quorum, never lose quorum, stay quorum always, quorum always",
+    "cluster stay quorum": "survivor stay quorum",
     "quorum": "regain quorum",
-    "cluster healthy": "all node online and healthy, cluster become healthy, cluster up and healthy",
+    "cluster healthy": "all node online and healthy, cluster become healthy, cluster up and healthy, "
+    "wait cluster healthy, wait cluster to healthy, wait cluster settle, wait cluster to settle",
+    "all node online": "all node rejoin",
     "NODE rejoin": "NODE online, NODE back cluster",
     # data
     "no acknowledge record lose": "no record lose, never record lose, all record survive, record survive, "
@@ -221,32 +245,43 @@ IDIOMS = {
     "sync": "fully sync",
     "healthy": "fully healthy",
     "drbd sync": "drbd back sync, drbd sync two node, drbd become sync, drbd finish sync, drbd connect and sync",
-    "drbd primary become": "drbd primary, drbd promote, drbd promote to primary",
+    "drbd primary become": "drbd promote, drbd promote to primary",
+    "drbd secondary": "drbd become secondary, drbd secondary to",
+    "drbd primary": "drbd primary for",
+    "drbd secondary NAME": "drbd secondary for NAME",
 }
 
 #: Like ``IDIOMS``, for terms that may mean something else. They lead only to a suggestion.
 HINTS = {
-    "NODE power cut": "NODE fail, NODE down, NODE kill, NODE lose, NODE unplug, NODE offline, NODE go offline",
+    "NODE power cut": "NODE fail, NODE down, NODE kill, NODE lose, NODE unplug, NODE offline, NODE go offline, "
+    "NODE power cut by fence device",
     "NODE power_on": "NODE back, NODE online, NODE up, NODE restore, NODE healthy, NODE heal",
     "NODE hang": "NODE no answer, NODE stop answer",
+    "NODE cpu overload": "NODE overload",
     "cpu overload": "cpu busy, put under cpu busy, put under heavy cpu busy",
     "NODE NETWORK cut": "NODE no answer, NODE NETWORK drop, NODE NETWORK cut to, NODE NETWORK cut from",
+    "NUMBER % packet drop": "packet drop",
+    "NUMBER % packet from NODE to NODE lose": "NUMBER % packet drop between NODE and NODE",
+    "firewall NODE drop what come from": "NODE all incoming packet drop, NODE incoming drop, NODE incoming cut",
     "NETWORK split two halves": "split, split_brain",
-    "all fault heal": "heal, restore, remove, clear, packet lose remove, packet drop remove, stop late, stop busy",
+    "all fault heal": "heal, restore, remove, stop late",
     "iscsi target stop": "storage network cut, storage network no answer",
-    "cluster healthy": "all node online, two node online, cluster quorum, drbd sync, all node up, NAME answer, "
-    "NAME run, no fail action, no fail service action, wait cluster to settle",
-    "NAME run NODE": "NAME run survivor, NAME run other, NODE vip, NODE active, NODE primary, NODE filesystem mount",
+    "cluster healthy": "all node up, NAME answer, NAME run, no fail action, no fail service action, wait drbd sync, "
+    "wait NODE rejoin, cluster stable",
+    "NAME run NODE": "NAME run survivor, NAME run other, NODE active, NODE primary, NAME answer from NODE",
     "NAME failover": "NODE failover, failover from NODE, failback",
     "NAME answer": "NAME run",
     "NAME stop answer": "NAME down, NAME no answer",
     "NODE stop NAME": "NAME no run NODE",
-    "no failover": "NAME stay, vip stay",
+    "no failover": "NAME stay, vip stay, no failback, no failback to NODE",
     "no": "never",
     "never two node": "exactly one node always, no split_brain",
     "two node": "split_brain",
-    "no daemon run two node": "NAME run exactly one node, NAME run never two node",
-    "NODE fence": "NODE power cut, NODE reboot, NODE reset",
-    "node fence": "one node fence, exactly one node fence",
-    "nothing taken over before fence": "fence_first, NODE fence_first NODE takeover, NODE fence_first NAME failover",
+    "no split_brain": "drbd primary never two node, drbd primary no two node, drbd primary never all node",
+    "no daemon run two node": "NAME run never two node",
+    "all node online": "all node stay node, all node stay online",
+    "NODE fence": "NODE power cut, NODE reboot, NODE reset, NODE reboot by fence device",
+    "no acknowledge record lose": "record readable, record present, no record corruption",
+    "drbd sync": "record identical, drbd link connect",
+    "nothing taken over before fence": "fence_first",
 }
