@@ -307,11 +307,21 @@ CASES = [
     Case(cluster_fs.frozen, ("web", NODE_A, "2"), World.thaw, World.lose_member),
     Case(cluster_fs.froze, (), World.thaw, World.lose_member, is_cluster_fs=True),
 ]
+
+
+def harmless_fault(context) -> None:
+    with context.windows.acting(Change.FAULT):
+        pass
+
+
+#: The cases that wait for the service's return.
+RETURNS = [case for case in CASES if case.at_fault is World.stop and case.step is not remote_nodes.held_by_another]
 #: {name: (keyword, step)} for the steps that must not help the step after them
 INSERTIONS = {
     "wait": ("when", lambda context: waiting.time_passes(context, "7")),
     "command": ("when", lambda context: commands.run_command(context, "crm_mon -1", NODE_A)),
     "Then that waits": ("then", lambda context: drbd.not_primary(context, NODE_A, "r0", "4")),
+    "harmless fault": ("when", harmless_fault),
     "Then that looks": ("then", lambda context: commands.exits_with(context, "true", NODE_A, "0", "60")),
 }
 
@@ -362,6 +372,14 @@ def test_nothing_but_the_cluster_turns_a_failure_into_a_pass(case, tmp_path):
     if has_deadline:
         assert verdict(case, next(folders), bad_s, deadline_s=0.5) is Verdict.FAIL
         assert verdict(case, next(folders), 9.1, inserted=["wait"]) is not Verdict.PASS
+
+
+@pytest.mark.integration
+@pytest.mark.parametrize("case", RETURNS, ids=lambda case: case.step.__name__)
+def test_a_then_step_before_a_second_fault_hides_no_downtime(case, tmp_path):
+    inserted = ["Then that waits", "harmless fault"]
+    assert verdict(case, tmp_path / "slow", 5.1, inserted=inserted) is Verdict.FAIL
+    assert verdict(case, tmp_path / "in time", 5.1, deadline_s=7, inserted=inserted) is Verdict.PASS
 
 
 @pytest.mark.integration

@@ -313,7 +313,9 @@ class Scenario:
             is_probed = service in cluster.client.services
             return "it does not answer" if is_probed and not cluster.services.is_answering(service) else ""
 
-        self.expect_state(problem, f"{service} running on {wanted or 'one node'}", within_s=within_s)
+        self._expect_samples(
+            "state", problem, f"{service} running on {wanted or 'one node'}", within_s, service=service
+        )
 
     @_step("then")
     def expect_vip(
@@ -411,9 +413,9 @@ class Scenario:
         """
         self._expect_samples("state" if lasting or within_s is None else "condition", problem, what, within_s)
 
-    def _expect_samples(self, kind: str, sampler: Sampler, what: str, within_s: float | None) -> None:
+    def _expect_samples(self, kind: str, sampler: Sampler, what: str, within_s: float | None, **arguments: str) -> None:
         __tracebackhide__ = True
-        Watcher(self._context, f"sampled {kind}", within_s, {"what": what}).sampling(sampler).run()
+        Watcher(self._context, f"sampled {kind}", within_s, {"what": what, **arguments}).sampling(sampler).run()
 
     # -- what a cluster with a known defect is meant to do --
 

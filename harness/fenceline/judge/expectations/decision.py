@@ -6,11 +6,16 @@ from dataclasses import dataclass
 
 from fenceline.core.clock import SECOND
 from fenceline.judge.check_results import Tally, judge_duration
+from fenceline.judge.exemptions.downtime import counted_downtime
 from fenceline.judge.expectations.predicates import PREDICATES, Mode, Observation
 from fenceline.judge.timeline.history import History, first, once_per_run
-from fenceline.judge.timeline.intervals import Span
-from fenceline.model.event import Expectation, Step
+from fenceline.judge.timeline.incidents import incidents
+from fenceline.judge.timeline.intervals import FOREVER, IntervalSet, Span
+from fenceline.judge.timeline.requests import SLOW_NS
+from fenceline.model.event import Declaration, Expectation, Step
 from fenceline.model.verdict import CheckResult, Verdict
+
+_ABOUT_STOPS = "stops answering", "stopped", "does not hold"
 
 
 @dataclass(frozen=True, slots=True)
@@ -42,15 +47,35 @@ def decide(history: History, expectation: Expectation) -> Outcome:
         is_dated = expectation.since_ns <= seen.at_ns < expectation.t_ns
         when = f"{taken.seconds:.1f}" if is_dated else f"checked {Span(taken.start_ns, expectation.t_ns).seconds:.1f}"
         return Outcome(Verdict.FAIL, f"{seen.detail} ({when} s after {origin}){hint * is_dated}", seen)
-    if seen.at_ns is not None and (expectation.seconds is None or taken.seconds <= expectation.seconds):
-        return Outcome(Verdict.PASS, f"{seen.what}: {taken.seconds:.2f} s after {origin}", seen)
+    earlier = _earlier_downtime(history, expectation)
+    origin += f", counting the {earlier.seconds:.1f} s that it was down before" if earlier else ""
+    seconds = taken.seconds + earlier.seconds
+    if seen.at_ns is not None and (expectation.seconds is None or seconds <= expectation.seconds):
+        return Outcome(Verdict.PASS, f"{seen.what}: {seconds:.2f} s after {origin}", seen)
     if expectation.seconds is None:
         return Outcome(Verdict.FAIL, f"expected {seen.what}{detail} ({taken.seconds:.1f} s after {origin})", seen)
-    verdict, remark = judge_duration(history, [taken], expectation.seconds, seen.error_ns / SECOND)
+    verdict, remark = judge_duration(history, [*earlier, taken], expectation.seconds, seen.error_ns / SECOND)
     message = f"{seen.what}: not within {expectation.seconds:g} s of {origin}"
-    message += "" if seen.at_ns is None else f", but after {taken.seconds:.1f} s"
+    message += "" if seen.at_ns is None else f", but after {seconds:.1f} s"
     message += remark + detail + hint
     return Outcome(Verdict.UNKNOWN if verdict is Verdict.PASS else verdict, message, seen)
+
+
+def _earlier_downtime(history: History, expectation: Expectation) -> IntervalSet:
+    """Return the downtime of the incident that the window starts in, which counts towards a deadline for a return.
+
+    Otherwise a Then step and a harmless fault in the middle of a slow failover would restart its deadlines.
+    """
+    service, since_ns = expectation.arguments.get("service"), expectation.since_ns
+    awaits_service = service and expectation.seconds is not None and expectation.predicate not in _ABOUT_STOPS
+    if not awaits_service or expectation.is_named or any(each.invariant for each in history.of(Declaration)):
+        return IntervalSet()
+    # An outage begins with the last good reply, which precedes its own fault.
+    ongoing = (
+        each for each in incidents(history, service) if each.start_ns + SLOW_NS < since_ns < (each.end_ns or FOREVER)
+    )
+    spans = IntervalSet(span for incident in ongoing for span in counted_downtime(history, incident).spans)
+    return spans & [Span(end_ns=since_ns)]
 
 
 @once_per_run

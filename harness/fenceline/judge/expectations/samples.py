@@ -16,8 +16,8 @@ _SILENCE_NS = 5 * SECOND
 
 
 @predicate("sampled state", Mode.EVENTUALLY, Watch.REST)
-def sampled_state(history: History, window: Expectation, what: str) -> Observation:
-    """The step's samples become good, and stay so."""
+def sampled_state(history: History, window: Expectation, what: str, service: str | None = None) -> Observation:
+    """The step's samples become good, and stay so. With `service`, the state is that it runs."""
     return _lasting(window, what, [sample for sample in history.of(Sample) if sample.expectation == window.id])
 
 
