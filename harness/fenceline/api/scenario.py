@@ -147,12 +147,12 @@ class Scenario:
     # -- actions --
 
     @_step("when")
-    def inject(self, fault: str, **parameters: Any) -> None:
+    def inject(self, /, fault: str, **parameters: Any) -> None:
         """Inject a fault of `fenceline fault list`, and wait until it is observed. If it is not, the run is INVALID."""
         self._context.faults.inject(fault, **resolve_roles(fault, parameters, self._context.node))
 
     @_step("when")
-    def heal(self, fault: str | None = None, **parameters: Any) -> None:
+    def heal(self, /, fault: str | None = None, **parameters: Any) -> None:
         """Heal the active faults that have this name and these parameters, or else all faults."""
         if fault is None and parameters:
             raise FaultError(f"name the fault that has the parameter {min(parameters)}, or heal all faults without any")
@@ -206,7 +206,7 @@ class Scenario:
 
     @_step("then")
     def expect(
-        self, predicate: str, *, within_s: float | None = None, for_s: float | None = None, **arguments: Any
+        self, /, predicate: str, *, within_s: float | None = None, for_s: float | None = None, **arguments: Any
     ) -> None:
         """Expect one of the [predicates](#predicates). The methods below are shorthands for the common ones.
 

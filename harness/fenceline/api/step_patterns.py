@@ -7,7 +7,7 @@ import functools
 import inspect
 import re
 from collections.abc import Callable, Mapping
-from typing import Any, Literal, cast
+from typing import Any, Literal, TypeVar, cast
 
 import pytest_bdd
 from pytest_bdd import parsers
@@ -22,6 +22,7 @@ from fenceline.scenario.feature_checks import readable_pattern
 from fenceline.scenario.grammar.tokens import WHOLE_NETWORK
 from fenceline.scenario.roles import ROLE
 
+F = TypeVar("F", bound=Callable[..., Any])
 #: A node, by role or name: "the active node", "the DC", "the node that serves \"web\" now", "node rs-01".
 NODE = rf'(?P<node>{ROLE}|(?:the member with the connection to )?(?:the )?node "?[A-Za-z0-9-]+"?)'
 NUMBER = r"\d+(?:\.\d+)?"
@@ -131,10 +132,10 @@ def _argument_checker(pattern: str | parsers.StepParser) -> Callable[[Any, Mappi
 
 def step_decorator(
     keyword: Literal["given", "when", "then"], pattern: str | parsers.StepParser, stacklevel: int = 2
-) -> Callable[[Callable], Callable]:
+) -> Callable[[F], F]:
     """Return a decorator that defines a step in the module that is ``stacklevel`` frames up."""
 
-    def register(function: Callable[..., Any]) -> Callable[..., Any]:
+    def register(function: F) -> F:
         if isinstance(pattern, parsers.re):
             vars(pattern)["display"] = display_pattern(pattern.regex.pattern)  # the readable form, for lists of steps
         if not hasattr(function, "check_arguments"):
@@ -145,28 +146,28 @@ def step_decorator(
     return register
 
 
-def given(pattern: str | parsers.StepParser) -> Callable[[Callable], Callable]:
+def given(pattern: str | parsers.StepParser) -> Callable[[F], F]:
     """Like ``pytest_bdd.given``, for a function whose first parameter is the ``ScenarioContext``."""
     return step_decorator("given", pattern)
 
 
-def when(pattern: str | parsers.StepParser) -> Callable[[Callable], Callable]:
+def when(pattern: str | parsers.StepParser) -> Callable[[F], F]:
     """Like ``pytest_bdd.when``, for a function whose first parameter is the ``ScenarioContext``."""
     return step_decorator("when", pattern)
 
 
-def then(pattern: str | parsers.StepParser) -> Callable[[Callable], Callable]:
+def then(pattern: str | parsers.StepParser) -> Callable[[F], F]:
     """Like ``pytest_bdd.then``, for a function whose first parameter is the ``ScenarioContext``."""
     return step_decorator("then", pattern)
 
 
-def then_now_or_within(text: str) -> Callable[[Callable], Callable]:
+def then_now_or_within(text: str) -> Callable[[F], F]:
     """Register a Then step about a state as the ``phrase`` ``text``, alone and followed by "within N seconds".
 
     After Given, ``text`` is a precondition. The function's parameter ``seconds`` must default to None.
     """
 
-    def register(function: Callable[..., Any]) -> Callable[..., Any]:
+    def register(function: F) -> F:
         step_decorator("given", phrase(text), stacklevel=3)(function)
         for variant in (f"{text} within <seconds>", text):
             step_decorator("then", phrase(variant), stacklevel=3)(function)

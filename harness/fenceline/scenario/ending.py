@@ -13,6 +13,7 @@ from collections.abc import Callable
 from dataclasses import dataclass, field, replace
 from typing import Any
 
+from fenceline.cluster.cluster import Cluster
 from fenceline.cluster.waits import try_cleanup
 from fenceline.core.clock import SECOND, paced
 from fenceline.core.errors import ClusterError, FencelineError, Timeout
@@ -221,7 +222,7 @@ def _expected_violations(judgement: Judgement) -> list[str]:
     return [result.check for result in judgement.results if result.is_expected_violation]
 
 
-def heal_and_recover(cluster: Any) -> bool:
+def heal_and_recover(cluster: Cluster) -> bool:
     """Heal every fault, do an administrator's routine repairs, and wait until ``cluster`` is healthy.
 
     Machines that fencing left off are powered on, and machines that it cut off from their disks are rebooted. Failed
@@ -274,7 +275,7 @@ def _was_any_node_down(events: list[Event], since_ns: int) -> bool:
     return any(isinstance(event, PoweredOff) or event.t_ns > since_ns for event in latest.values())
 
 
-def _wait_for_first_member(cluster: Any) -> bool:
+def _wait_for_first_member(cluster: Cluster) -> bool:
     """If no member is online, wait for one. Return True only if a wait was needed and a member came online.
 
     Some faults are healed with a cluster command, which fails while all members are still booting.
@@ -302,7 +303,7 @@ def _wait_for_first_member(cluster: Any) -> bool:
 class _Recovery:
     """A recovery in progress: the remaining problems, and the manual repairs that were needed."""
 
-    cluster: Any
+    cluster: Cluster
     problems: list[str] = field(default_factory=list)
     switched_on: list[str] = field(default_factory=list)
     rebooted: list[str] = field(default_factory=list)
@@ -394,7 +395,7 @@ class _Recovery:
         }
 
 
-def _configuration_problems(cluster: Any) -> list[str]:
+def _configuration_problems(cluster: Cluster) -> list[str]:
     if "configuration" not in capabilities_of(cluster.topology):
         return []
     try:

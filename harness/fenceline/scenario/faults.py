@@ -5,12 +5,15 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import contextmanager, suppress
 from contextvars import ContextVar
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 from fenceline.core.errors import ClusterError, FaultError, Timeout
 from fenceline.faults import FAULTS, ActiveFault, duration_of, make_fault
 from fenceline.judge.timeline.intervals import to_ns
 from fenceline.scenario.windows import Change
+
+if TYPE_CHECKING:
+    from fenceline.scenario.context import ScenarioContext
 
 _NEXT_RECORD_S = 1.0
 #: Seconds by which the confirmation of a fault may outlast its duration.
@@ -22,7 +25,7 @@ _LASTING: ContextVar[tuple[float, list[ActiveFault]] | None] = ContextVar("lasti
 class ScenarioFaults:
     """The faults of a scenario."""
 
-    def __init__(self, context: Any) -> None:
+    def __init__(self, context: ScenarioContext) -> None:
         self._context = context
         self._durations_s: dict[int, float] = {}  # by the fault's id; healed faults remain
 

@@ -8,7 +8,7 @@ from __future__ import annotations
 import re
 from collections.abc import Iterator, Sequence
 from pathlib import Path
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 from pytest_bdd.gherkin_parser import get_gherkin_document
 from pytest_bdd.parser import Feature
@@ -22,14 +22,17 @@ from fenceline.scenario.grammar.tokens import Names
 from fenceline.scenario.names import REPEAT, REPEAT_TAG, is_fenceline_step, slug
 from fenceline.scenario.step_requirements import capability_problems, reader_for, readings_of
 
+if TYPE_CHECKING:
+    from fenceline.scenario.context import ScenarioContext
 
-def step_definitions() -> list:
+
+def step_definitions() -> list[Any]:
     """Return all step definitions that pytest-bdd knows."""
     modules("step")
     return list({id(definition): definition for definition in step_function_context_registry.values()}.values())
 
 
-def read_step(context: Any, kind: str, text: str) -> Reading:
+def read_step(context: ScenarioContext, kind: str, text: str) -> Reading:
     """Return what a step of ``kind`` (given, when or then) means in a running scenario's ``context``.
 
     Raises:
@@ -99,7 +102,7 @@ def display_text(definition: Any) -> str:
     """
     for source in (definition.step_func, definition.parser):
         if hasattr(source, "display"):
-            return source.display
+            return str(source.display)
     pattern = getattr(definition.parser, "regex", None)
     return readable_pattern(pattern.pattern) if pattern else definition.parser.name
 

@@ -64,7 +64,7 @@ def steps_of(item: pytest.Item) -> list[Any]:
     if not isinstance(item.parent, FeatureFile):
         return []
     function = cast(pytest.Function, item)
-    return item.parent.templates[function.originalname].render(example_row(function)).steps
+    return list(item.parent.templates[function.originalname].render(example_row(function)).steps)
 
 
 def use_standard_texts(steps: Sequence[Any], project_folders: Sequence[Path]) -> None:

@@ -63,7 +63,7 @@ def boot_seed_of(item: pytest.Item) -> int:
     """Return the seed with which the simulation of the scenario ``item`` forms its cluster."""
     config, repetition = item.config, repetition_of(item) or 1
     if (given := option(config, "boot-seed")) is not None:
-        return given
+        return int(given)
     # A percentile needs independent runs. Copies share the DC, and the state of the programs' random numbers.
     is_independent = gates_of(item) or option(config, "rebuild")
     return repetition_seed(option(config, "seed"), repetition if is_independent else boot_repetition(repetition))

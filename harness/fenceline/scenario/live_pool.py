@@ -130,11 +130,12 @@ class LivePool(ClusterPool):
         switch = self.log.stop_switch
         self.log.switch(None)
         is_data_at_risk = False
-        for result in judgement.results if judgement else ():
-            is_safety = result.check in INVARIANTS and INVARIANTS[result.check].safety
-            if result.verdict is Verdict.FAIL and (is_safety or result.check == "recovery"):
-                switch.stop(f'the invariant "{result.check}" was violated')
-                is_data_at_risk |= is_safety
+        if judgement:
+            for result in judgement.results:
+                is_safety = result.check in INVARIANTS and INVARIANTS[result.check].safety
+                if result.verdict is Verdict.FAIL and (is_safety or result.check == "recovery"):
+                    switch.stop(f'the invariant "{result.check}" was violated')
+                    is_data_at_risk |= is_safety
         if is_data_at_risk and any(service.filesystems for service in cluster.topology.services.values()):
             self.progress.notice(f"a safety invariant was violated, so data may be damaged: {CHECK_ADVICE}")
         if not (switch.reason or self._is_healthy):

@@ -75,7 +75,7 @@ def example_row(item: Any) -> Mapping[str, str]:
     """Return the Examples row that pytest's ``item`` runs. For a test in Python, return its parameters."""
     parameters = getattr(getattr(item, "callspec", None), "params", {})
     own = {name: str(value) for name, value in parameters.items() if name != REPETITION_PARAMETER}
-    return parameters.get("_pytest_bdd_example", own)
+    return dict(parameters.get("_pytest_bdd_example", own))
 
 
 def written_text(step: Any) -> str:

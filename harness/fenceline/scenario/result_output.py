@@ -9,7 +9,7 @@ import sys
 import traceback
 from collections.abc import Callable
 from pathlib import Path
-from typing import TYPE_CHECKING, cast
+from typing import TYPE_CHECKING, Any, cast
 
 import pytest
 
@@ -146,7 +146,7 @@ def show_failure_text(item: pytest.Item, report: pytest.TestReport, error: BaseE
 
 def reported_failover_times(report: pytest.TestReport) -> list[tuple[tuple[str, str], Duration]]:
     """Return ((test id, title), failover time) for each run in ``report`` that measured one."""
-    values = [cast(tuple, value) for name, value in report.user_properties if name == FAILOVER_PROPERTY]
+    values = [cast(tuple[Any, ...], value) for name, value in report.user_properties if name == FAILOVER_PROPERTY]
     return [((test, title), Duration(*time)) for test, title, *time in values]
 
 

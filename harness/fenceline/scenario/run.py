@@ -18,6 +18,7 @@ from datetime import UTC, datetime
 from pathlib import Path
 from typing import Any
 
+from fenceline.cluster.cluster import Cluster
 from fenceline.core.build import build_facts
 from fenceline.core.code_hash import code_key
 from fenceline.core.disk_space import DiskFullError, is_caused_by_full_disk, is_full
@@ -224,14 +225,14 @@ class Run:
         path = self.folder / "run.json"
         replace_file(path, json.dumps(json.loads(path.read_text()) | facts, indent=1) + "\n")
 
-    def start_captures(self, cluster: Any) -> None:
+    def start_captures(self, cluster: Cluster) -> None:
         """Start the packet captures, and record the driver, versions and configuration of the running ``cluster``."""
         cluster.guest_logs.dump_configuration(self.folder, "before")
         if cluster.capture is not None:
             cluster.capture.start(self.folder / "captures")
         self.note(driver_used=cluster.driver.name, versions=cluster.versions())
 
-    def collect_final_evidence(self, cluster: Any) -> None:
+    def collect_final_evidence(self, cluster: Cluster) -> None:
         """Call ``read_back`` and stop the packet captures. A failure gives the verdict BROKEN, and is not raised."""
         try:
             self.read_back(cluster)
@@ -240,7 +241,7 @@ class Run:
         except Exception as error:  # no error may cost the run its verdict
             self.broken(error)
 
-    def read_back(self, cluster: Any) -> None:
+    def read_back(self, cluster: Cluster) -> None:
         """Wait for the clients' outstanding reports, and read back the numbered records of each service.
 
         Lost writes then show in the log.

@@ -9,7 +9,7 @@ import unittest
 from collections.abc import Iterator
 from pathlib import Path
 from types import FrameType
-from typing import Any
+from typing import TYPE_CHECKING
 
 import pytest
 
@@ -17,6 +17,9 @@ from fenceline.core.errors import CheckFailed, ClusterSilent, FaultError, Undeci
 from fenceline.core.masking import mask_error
 from fenceline.model.event import Step
 from fenceline.model.verdict import Harm
+
+if TYPE_CHECKING:
+    from fenceline.scenario.context import ScenarioContext
 
 #: pytest exits with status 0 after a test that raised one of these.
 SKIPS = pytest.skip.Exception, pytest.xfail.Exception, unittest.SkipTest
@@ -78,7 +81,7 @@ def _status(error: BaseException | None) -> str:
 class StepLog:
     """The steps of the scenario with this ``context``. ``is_running`` is true during one, and ``text`` names it."""
 
-    def __init__(self, context: Any) -> None:
+    def __init__(self, context: ScenarioContext) -> None:
         self._context = context
         self._recorded: BaseException | None = None
         self._inner_errors: list[BaseException] = []

@@ -11,7 +11,7 @@ from __future__ import annotations
 import re
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from pathlib import Path
-from typing import Any
+from typing import Any, TypeVar
 
 import yaml
 
@@ -27,52 +27,53 @@ from fenceline.scenario.roles import THE_DC
 from fenceline.scenario.static_context import StaticContext, static_contexts
 from fenceline.stacks.capabilities import missing_capabilities_reason
 
+F = TypeVar("F", bound=Callable[..., Any])
 FAULT_IS_OVER = "the fault is over"
 _GIVEN = re.compile(r'the topology "([^"]+)" is up and "([^"]+)" is answering(, with)?$')
 
 
-def needs(*capabilities: str) -> Callable:
+def needs(*capabilities: str) -> Callable[[F], F]:
     """Mark a step function as requiring ``capabilities`` of the scenario's topology.
 
     In a capability, ``{name}`` is replaced with the step's argument of that name.
     """
 
-    def mark(function: Callable) -> Callable:
+    def mark(function: F) -> F:
         vars(function)["needs"] = capabilities
         return function
 
     return mark
 
 
-def injects(*names: str) -> Callable:
+def injects(*names: str) -> Callable[[F], F]:
     """Mark a step function whose own code injects the faults ``names``."""
 
-    def mark(function: Callable) -> Callable:
+    def mark(function: F) -> F:
         vars(function)["faults"] = names
         return function
 
     return mark
 
 
-def detects(harm: Harm) -> Callable:
+def detects(harm: Harm) -> Callable[[F], F]:
     """Mark a step function whose failure means ``harm``."""
 
-    def mark(function: Callable) -> Callable:
+    def mark(function: F) -> F:
         vars(function)["harm"] = harm
         return function
 
     return mark
 
 
-def detected_harm(function: Callable) -> Harm | None:
+def detected_harm(function: Callable[..., Any]) -> Harm | None:
     """Return what the failure of a step ``function`` means, or None if it has no such mark."""
     return _mark(function, "harm") or None
 
 
-def plans(plan: Callable[[Any, dict[str, str]], list[Any]]) -> Callable:
+def plans(plan: Callable[[Any, dict[str, str]], list[Any]]) -> Callable[[F], F]:
     """Mark a step function with a ``plan``, which returns its faults, given a context and the step's arguments."""
 
-    def mark(function: Callable) -> Callable:
+    def mark(function: F) -> F:
         vars(function)["plan"] = plan
         return function
 
@@ -86,7 +87,7 @@ def argument_checker(definition: Any) -> Callable[[Any, dict[str, str]], None]:
 
 def injected_faults(definition: Any) -> tuple[str, ...]:
     """Return the names of the faults that the step ``definition`` injects."""
-    return _mark(definition.step_func, "faults")
+    return tuple(_mark(definition.step_func, "faults"))
 
 
 def planned_faults(definition: Any, context: StaticContext, text: str) -> list[Any]:

@@ -10,12 +10,15 @@ from __future__ import annotations
 import re
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 from fenceline.core.errors import ClusterError, FaultError
 from fenceline.model.event import Event
 from fenceline.scenario.anchors import Predicate, anchor_predicate
 from fenceline.scenario.injection_points import ACTION_DELAY_S, points_between, sample_evenly
+
+if TYPE_CHECKING:
+    from fenceline.scenario.context import ScenarioContext
 
 
 @dataclass(frozen=True)
@@ -61,7 +64,9 @@ def is_swept(text: str) -> bool:
     return re.match(r"at (every moment|\d+ moments) between ", text) is not None
 
 
-def arm_sweep(context: Any, first: str, last: str, max_points: int, action: Callable[[], Any], what: str) -> None:
+def arm_sweep(
+    context: ScenarioContext, first: str, last: str, max_points: int, action: Callable[[], Any], what: str
+) -> None:
     """Store the range of the sweep in ``context``. In a rerun, also schedule ``action`` for that run's point.
 
     ``what`` describes the action in messages.

@@ -128,8 +128,9 @@ class Watcher:
         if self._look:
             self._look()
         client = self._context.cluster.append_client
-        for service in client.services if self._predicate.reads_back else ():
-            client.read_back(service)
+        if self._predicate.reads_back:
+            for service in client.services:
+                client.read_back(service)
         while True:
             expectation, outcome = self._close()
             if outcome.observation.watch_ns <= expectation.t_ns:

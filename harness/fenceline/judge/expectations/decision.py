@@ -66,7 +66,7 @@ def _earlier_downtime(history: History, expectation: Expectation) -> IntervalSet
 
     Otherwise a Then step and a harmless fault in the middle of a slow failover would restart its deadlines.
     """
-    service, since_ns = expectation.arguments.get("service"), expectation.since_ns
+    service, since_ns = expectation.arguments.get("service", ""), expectation.since_ns
     awaits_service = service and expectation.seconds is not None and expectation.predicate not in _ABOUT_STOPS
     if not awaits_service or expectation.is_named or any(each.invariant for each in history.of(Declaration)):
         return IntervalSet()

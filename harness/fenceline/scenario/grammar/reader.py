@@ -12,7 +12,7 @@ import re
 from collections import Counter
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from dataclasses import dataclass, replace
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 from fenceline.core.errors import FaultError
 from fenceline.core.places import documentation
@@ -35,6 +35,9 @@ from fenceline.scenario.grammar.tokens import (
     stem,
 )
 from fenceline.scenario.names import is_fenceline_step
+
+if TYPE_CHECKING:
+    from fenceline.scenario.context import ScenarioContext
 
 _COUNTED_FROM = re.compile(
     rf'(?P<step>.+?)(?:,? counted from|(?P<deadline> within {DURATION}) (?:after|of)) "(?P<words>.+)"'
@@ -94,12 +97,12 @@ class Reading:
         """The further argument with which the step function applies the clauses, if there are any."""
         return {} if self.lasts_s is None and self.counted_from is None else {"fenceline_clause": self._clause}
 
-    def _clause(self, context: Any) -> contextlib.AbstractContextManager[Any]:
-        return (
-            context.counting_from(self.counted_from) if self.lasts_s is None else context.faults.lasting(self.lasts_s)
-        )
+    def _clause(self, context: ScenarioContext) -> contextlib.AbstractContextManager[Any]:
+        if self.lasts_s is not None:
+            return context.faults.lasting(self.lasts_s)
+        return context.counting_from(self.counted_from or "")
 
-    def run(self, context: Any) -> None:
+    def run(self, context: ScenarioContext) -> None:
         """Run the step in the ``ScenarioContext``."""
         __tracebackhide__ = True
         self.definition.step_func(context, **self.arguments, **self.call_options)
@@ -110,7 +113,7 @@ def _in_singular(text: str) -> str:
 
 
 def _pattern(parser: Any) -> str:
-    return parser.name if hasattr(parser, "regex") else re.escape(parser.name)
+    return str(parser.name) if hasattr(parser, "regex") else re.escape(parser.name)
 
 
 def _injects(definition: Any) -> bool:
@@ -212,7 +215,9 @@ class StepReader:
                 forms.setdefault(form.meaning, []).append((definition, form))
         by_cost: dict[tuple[int, ...], dict[Any, Reading]] = {}
         for rank, written in enumerate(analyses(text, self._names)):
-            for tokens, depth in {} if any(token.is_guess for token in written) else equivalents(written).items():
+            if any(token.is_guess for token in written):
+                continue
+            for tokens, depth in equivalents(written).items():
                 for definition, form in forms.get(meaning_of(tokens), ()):
                     values = form.values(tokens, self._defaults(kind))
                     reading = Reading(kind, form.text(values), definition)
