@@ -226,9 +226,10 @@ def _audit_problem(context: ScenarioContext) -> str:
         return f"{crash.node}: the kernel crashed"
     # A crash often gets its node fenced, and dmesg starts anew with each boot.
     node_logs = context.run.log.node_logs
-    for line in events_of(LoggedLine, node_logs.lines.events()) if node_logs else ():
-        if re.search(audit.CRASH_PATTERN, line.line):
-            return f"{line.node}: a process crashed: {line.line}"
+    if node_logs:
+        for line in events_of(LoggedLine, node_logs.lines.events()):
+            if re.search(audit.CRASH_PATTERN, line.line):
+                return f"{line.node}: a process crashed: {line.line}"
     return ""
 
 

@@ -36,7 +36,8 @@ def held_by_another(context: ScenarioContext, node: str, seconds: str) -> None:
 
 def _holder_before_fault(context: ScenarioContext, remote: str) -> str:
     for status in reversed(events_of(Status, context.run.log.events())):
-        for resource in status.resources if status.t_ns <= context.windows.current().earliest_ns else ():
-            if resource["name"] == remote and resource["nodes"]:
-                return resource["nodes"][0]
+        if status.t_ns <= context.windows.current().earliest_ns:
+            for resource in status.resources:
+                if resource["name"] == remote and resource["nodes"]:
+                    return resource["nodes"][0]
     raise Undecided(f"no member was seen to hold a connection to {remote} before the fault")

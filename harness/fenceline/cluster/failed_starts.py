@@ -135,9 +135,10 @@ def _logged_errors(cluster: Any, node: str, resource: str) -> list[str]:
     # An OCF agent logs as AGENT(RESOURCE). Pacemaker logs "RESOURCE_start_0 error output [ TEXT ]".
     own_source, output = re.compile(rf"\({name}\)"), re.compile(rf"\b{name}_(?:start|monitor)_.* output \[ (.*) \]")
     node_logs, printed, errors = cluster.log.node_logs, list[str](), list[str]()
-    for line in node_logs.lines.events() if node_logs else ():
-        if line.node == node and (match := output.search(line.line)):
-            printed += match[1].split("\\n")
-        elif line.node == node and own_source.search(line.source) and line.level in _ERROR_LEVELS:
-            errors.append(line.line)
+    if node_logs:
+        for line in node_logs.lines.events():
+            if line.node == node and (match := output.search(line.line)):
+                printed += match[1].split("\\n")
+            elif line.node == node and own_source.search(line.source) and line.level in _ERROR_LEVELS:
+                errors.append(line.line)
     return list(dict.fromkeys(filter(None, map(str.strip, printed + errors))))

@@ -25,6 +25,7 @@ while True:
 def seed_address_responders(topology: Topology, node: str, seed: SeedDisk) -> None:
     """Start a responder on ``node`` for each ``probe_port`` of a VIP, if the node can run services."""
     ports = {vip.probe_port for service in topology.services.values() for vip in service.vips if vip.probe_port}
-    for port in sorted(ports) if node in topology.service_nodes else ():
-        seed.add(_PATH, _PROGRAM)
-        seed.late.append(f"setsid python3 -S {_PATH} {port} </dev/null >/dev/null 2>&1 &")
+    if node in topology.service_nodes:
+        for port in sorted(ports):
+            seed.add(_PATH, _PROGRAM)
+            seed.late.append(f"setsid python3 -S {_PATH} {port} </dev/null >/dev/null 2>&1 &")

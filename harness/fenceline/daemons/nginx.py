@@ -64,12 +64,13 @@ def seed_real_server(topology: Topology, node: str, seed: SeedDisk) -> None:
         roots.setdefault(port, f"/srv/{name}")
         if service.virtual_server and service.vip:
             seed.setup += _return_path_commands(topology, service)
-    for port, root in {} if topology.stack.runs_own_configuration else roots.items():  # that brings its servers
-        conf = f"/etc/nginx/fenceline-{port}.conf"
-        seed.add(f"{root}/index.html", f"{topology.name}: {node}\n")
-        seed.add(conf, nginx_conf(port, root, f"/run/nginx-{port}.pid"))
-        # Start one nginx per port. A second one would fail, and systemd would then stop the first.
-        seed.late.append(f"/usr/sbin/nginx -c {conf}")
+    if not topology.stack.runs_own_configuration:  # that brings its servers
+        for port, root in roots.items():
+            conf = f"/etc/nginx/fenceline-{port}.conf"
+            seed.add(f"{root}/index.html", f"{topology.name}: {node}\n")
+            seed.add(conf, nginx_conf(port, root, f"/run/nginx-{port}.pid"))
+            # Start one nginx per port. A second one would fail, and systemd would then stop the first.
+            seed.late.append(f"/usr/sbin/nginx -c {conf}")
     seed.setup.append("mkdir -p /var/lib/nginx /var/log/nginx")
 
 

@@ -76,9 +76,11 @@ class FaultState:
         if duration_s is not None and elapsed_s > duration_s + _END_MARGIN_S:
             return set()
         claims = claims_of(active.fault, self._cluster.topology)
+        if not any(claim.machine for claim in claims):  # no boot ends them, so the log need not be read
+            return {claim for claim in claims if claim.resource not in active.released}
         ended: set[Claim] = set()
         is_injecting = True
-        for event in self._cluster.log.events() if any(claim.machine for claim in claims) else ():
+        for event in self._cluster.log.events():
             if isinstance(event, FaultInjected | FaultUnconfirmed) and event.id == str(active.id):
                 is_injecting = False
             elif isinstance(event, PoweredOn | PoweredOff) and event.t_ns > active.begun_ns and not event.baseline:

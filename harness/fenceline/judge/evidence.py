@@ -145,7 +145,9 @@ def _judge_faults(history: History, tally: Tally) -> None:
 def _judge_chaos(history: History, tally: Tally) -> None:
     """Require that at least one generated fault took effect, unless the cluster failed before the first fault."""
     took_effect = any(record.begin.is_generated and record.confirmed_ns for record in fault_records(history))
-    for episode in () if took_effect else history.of(EpisodeBegin):
+    if took_effect:
+        return
+    for episode in history.of(EpisodeBegin):
         if healthy_cluster_fences_nobody(history).verdict is not Verdict.FAIL:
             reason = f"none of the actions of the chaos episode that began at {history.at(episode.t_ns)}"
             tally.add(Verdict.INVALID, episode.t_ns, f"{reason} was confirmed to take effect", episode)

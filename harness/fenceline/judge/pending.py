@@ -303,7 +303,9 @@ def _unfenced_takeovers(history: History) -> Iterator[PendingItem]:
 def _restarted_directors(history: History) -> Iterator[PendingItem]:
     """Yield the VRRP nodes that have restarted. Each takes the VIP if it misses three advertisements."""
     # With VRRP, quorate means running as MASTER or BACKUP.
-    for held in history.quorate() if history.topology.stack.moves_addresses_only else ():
+    if not history.topology.stack.moves_addresses_only:
+        return
+    for held in history.quorate():
         if held.ended is Ended.OPEN and held.span.start_ns > history.first_fault_ns:
             due_ns = held.span.start_ns + to_ns(detection_s(history.topology))
             yield PendingItem(f"what {held.node} does now that it is back", due_ns)
@@ -332,7 +334,9 @@ def _failbacks(history: History) -> Iterator[PendingItem]:
     # The recovery ends with a cleanup, which has the effect of an expired failure-timeout, however long that is.
     healed_ns += [recovery.t_ns for recovery in history.of(Recovery) if not recovery.skipped]
     healed_ns += [cleanup.t_ns for cleanup in history.of(Cleanup)]
-    for name, service in topology.services.items() if healed_ns else ():
+    if not healed_ns:
+        return
+    for name, service in topology.services.items():
         has_moved = owner_at(history, name, now_ns) != owner_at(history, name, history.ready_ns)
         if service.active == "one" and has_moved and (seconds := topology.stack.placement_s(topology, name)):
             repaired_ns = max([*healed_ns, *_rejoined_ns(history)])
@@ -353,18 +357,19 @@ def _remote_connections(history: History) -> Iterator[PendingItem]:
     """Yield the remote nodes whose connection has to move, or is missing according to the latest status."""
     topology, impact = history.topology, impact_at(history, history.log_end_ns)
     since_ns, statuses = max((ns for ns, _ in _injected_faults(history)), default=FOREVER), history.of(Status)
-    for remote in topology.nodes_with("remote") if since_ns < FOREVER else ():
-        if fencing_events(history, remote, Span(since_ns)):
-            continue
-        due_ns = since_ns + to_ns(topology.stack.remote_timeout_s)
-        cut_off = {member for member, other in impact.unreachable_remotes if other == remote}
-        if cut_off and (impact.unavailable | cut_off).issuperset(topology.cluster_nodes):
-            yield PendingItem(f"the connection to {remote}, which has to move", due_ns)
-        # No fault declares what prevents a reconnection, which may be a member's firewall, for example.
-        connected = [_is_connected(status, remote) for status in statuses]
-        is_up = remote not in impact.lost | impact.left and history.power_at(remote, history.log_end_ns) == ON
-        if is_up and any(connected) and not connected[-1] and statuses[-1].t_ns > since_ns:
-            yield PendingItem(f"the connection to {remote}, which no eligible member holds", due_ns)
+    if since_ns < FOREVER:
+        for remote in topology.nodes_with("remote"):
+            if fencing_events(history, remote, Span(since_ns)):
+                continue
+            due_ns = since_ns + to_ns(topology.stack.remote_timeout_s)
+            cut_off = {member for member, other in impact.unreachable_remotes if other == remote}
+            if cut_off and (impact.unavailable | cut_off).issuperset(topology.cluster_nodes):
+                yield PendingItem(f"the connection to {remote}, which has to move", due_ns)
+            # No fault declares what prevents a reconnection, which may be a member's firewall, for example.
+            connected = [_is_connected(status, remote) for status in statuses]
+            is_up = remote not in impact.lost | impact.left and history.power_at(remote, history.log_end_ns) == ON
+            if is_up and any(connected) and not connected[-1] and statuses[-1].t_ns > since_ns:
+                yield PendingItem(f"the connection to {remote}, which no eligible member holds", due_ns)
 
 
 def _is_connected(status: Status, remote: str) -> bool:
@@ -442,7 +447,9 @@ def _open_outages(history: History) -> Iterator[PendingItem]:
     for name in history.topology.services:
         yield from (item(incident, counted_downtime(history, incident)) for incident in _open_incidents(history, name))
         are_others_served = all(incident.end_ns is not None for incident in incidents(history, name))
-        for incident in routed_incidents(history, name)[-1:] if are_others_served else ():
+        if not are_others_served:
+            continue
+        for incident in routed_incidents(history, name)[-1:]:
             if incident.end_ns is None and (counted := routed_downtime(history, incident)).is_growing:
                 shared_ns = max((span.end_ns for span in shared_times(history, name)), default=0)
                 yield item(incident, counted, " clients behind a router", shared_ns)

@@ -157,7 +157,9 @@ def _address_problems(topology: TopologyFields) -> list[str]:
                     problems.append(
                         f"nodes.{name}.addresses.{network}: {node_address} is already used by {owners[node_address]}"
                     )
-        for name in topology.service_nodes if topology.networks[network].role == "management" else ():
+        if topology.networks[network].role != "management":
+            continue
+        for name in topology.service_nodes:
             node_address = bmc_address(topology, name)
             if owners.setdefault(node_address, f"the BMC of {name}") != f"the BMC of {name}":
                 problems.append(f"nodes.{name}.bmc: {node_address} is already used by {owners[node_address]}")

@@ -65,7 +65,9 @@ def project_files(topology: TopologyFields) -> Iterator[tuple[str, ProjectFiles]
     """Yield (field, files) for each file or folder of the project that a resource puts on the nodes."""
     for name, service in topology.services.items():
         for index, resource in enumerate(service.group):
-            for path, content in resource.files.items() if isinstance(resource, AgentResource) else ():
+            if not isinstance(resource, AgentResource):
+                continue
+            for path, content in resource.files.items():
                 if isinstance(content, ProjectFiles):
                     yield f"services.{name}.group.{index}.files.{path}", content
 

@@ -97,10 +97,11 @@ def input_files(provision: Provision) -> dict[str, Path]:
         path.stat()
     # The first name also says which of a folder's playbooks runs.
     files = {str(program.relative_to(provision.working_folder)) if provision.ansible else program.name: program}
-    for path in sorted(provision.working_folder.iterdir()) if provision.ansible else ():
-        is_unrelated = path.name in _PROJECT_FILES or (path.name.startswith(".") and path.is_dir())
-        if not is_unrelated or path in program.parents:
-            files |= _files_in(path, path.name, provision.ignore)
+    if provision.ansible:
+        for path in sorted(provision.working_folder.iterdir()):
+            is_unrelated = path.name in _PROJECT_FILES or (path.name.startswith(".") and path.is_dir())
+            if not is_unrelated or path in program.parents:
+                files |= _files_in(path, path.name, provision.ignore)
     for path in map(Path, provision.inputs):
         name = f"{path.name}'" if provision.ansible else path.name  # it may also be in the playbook's folder
         while name in files or any(known.startswith(f"{name}/") for known in files):

@@ -297,7 +297,9 @@ class Services:
         disks = [(kind, disk.name) for kind in storage_kinds_in(topology) for disk in kind.disks(topology)]
         for (kind, disk), (node, member) in product(disks, self._members.items()):
             command = f"lsblk -nro MOUNTPOINT $(readlink -e {kind.device(topology, disk)} || echo missing)"
-            for mountpoint in member.output(command).split() if kind.is_block else ():
+            if not kind.is_block:
+                continue
+            for mountpoint in member.output(command).split():
                 mountpoints.append(mountpoint)
                 fstype = member.output(f"findmnt -nro FSTYPE -O rw -M {shlex.quote(mountpoint)}").strip()
                 is_exclusive = fstype and fstype not in CLUSTER_FILESYSTEMS

@@ -140,8 +140,9 @@ class MachinePlan:
         disks = tuple(
             path for kind in storage_kinds_in(topology) for path in kind.make_disks(topology, node, self.folder)
         )
-        for disk in disks if self.result else ():
-            copy_disk(cast(Provision, topology.provision).folder / disk.name, disk)
+        if self.result:
+            for disk in disks:
+                copy_disk(cast(Provision, topology.provision).folder / disk.name, disk)
         root = root_disk(self.root_disks, node) if self.root_disks and node in topology.provisioned_nodes else None
         if root:
             copy_disk(self.images[node].rootfs, root)
@@ -171,8 +172,9 @@ class MachinePlan:
         topology, settings, kinds = self.topology, self.topology.nodes[node], storage_kinds_in(self.topology)
         agent_settings = {name: value for kind in kinds for name, value in kind.agent_settings(topology, node).items()}
         seed = create_seed_disk(topology, node, self.secrets.key, self.secrets.host_key, agent_settings)
-        for daemon in () if topology.provision else DAEMON_KINDS.values():
-            daemon.seed_helper(topology, node, seed)
+        if not topology.provision:
+            for daemon in DAEMON_KINDS.values():
+                daemon.seed_helper(topology, node, seed)
         seed_address_responders(topology, node, seed)
         seed_initiators(topology, node, seed)
         for kind in kinds:

@@ -79,21 +79,22 @@ def provisioned_images(topology: Topology, blank_images: dict[str, GuestImage]) 
         ClusterError: If the disks are not in the cache, or were made from other images.
     """
     result, images = cached_result(topology), dict(blank_images)
-    for node, key in result.images.items() if result else ():
-        assert result is not None and topology.provision is not None
-        blank, folder = images[node], topology.provision.folder
-        if blank.key != key:
-            raise ClusterError(
-                f"{node} was provisioned from another guest image: use guest.debs instead of --deb, or run "
-                "`fenceline provision --force`"
+    if result:
+        for node, key in result.images.items():
+            assert result is not None and topology.provision is not None
+            blank, folder = images[node], topology.provision.folder
+            if blank.key != key:
+                raise ClusterError(
+                    f"{node} was provisioned from another guest image: use guest.debs instead of --deb, or run "
+                    "`fenceline provision --force`"
+                )
+            images[node] = replace(
+                blank,
+                key=f"{key}+{result.build}",
+                rootfs=root_disk(folder, node),
+                packages=package_list(folder, node),
+                base_folder=blank.folder,
             )
-        images[node] = replace(
-            blank,
-            key=f"{key}+{result.build}",
-            rootfs=root_disk(folder, node),
-            packages=package_list(folder, node),
-            base_folder=blank.folder,
-        )
     return images
 
 
@@ -112,8 +113,9 @@ def seed_stock_boot(topology: Topology, node: str, seed: SeedDisk, result: Provi
     seed.setup += ["modprobe ipv6", f"ip route add default via {harness_address(topology, uplink)}"]
     # A server has a watchdog. On UML the first one is UML's own, which resets nothing, and the last is softdog.
     seed.setup.append("modprobe softdog; for w in /dev/watchdog[0-9]*; do ln -sfn $w /dev/watchdog; done")
-    for path, disk in topology.provision.devices.items() if node in topology.cluster_nodes else ():
-        seed.setup.append(f"mkdir -p {Path(path).parent}; ln -sfn {provided_devices(topology)[disk]} {path}")
+    if node in topology.cluster_nodes:
+        for path, disk in topology.provision.devices.items():
+            seed.setup.append(f"mkdir -p {Path(path).parent}; ln -sfn {provided_devices(topology)[disk]} {path}")
     # The image has no generator for /etc/rc.local either. Its unit does nothing without that file.
     units = ("rc-local.service", *result.started_units.get(node, ())) if result else ()
     seed.late += [*_MOUNT_FSTAB, shlex.join(["systemctl", "start", "--no-block", "multi-user.target", *units])]

@@ -114,10 +114,11 @@ def allure_html(results: Path, target: Path, trend: Path | None = None) -> Path:
 def _read_history(path: Path) -> list[dict[str, Any]]:
     """Return the entries of Allure's history. A line that an interrupted job cut short would stop Allure."""
     entries = []
-    for line in path.read_bytes().splitlines() if path.exists() else ():
-        with suppress(ValueError):
-            if isinstance(entry := json.loads(line), dict):
-                entries.append(entry)
+    if path.exists():
+        for line in path.read_bytes().splitlines():
+            with suppress(ValueError):
+                if isinstance(entry := json.loads(line), dict):
+                    entries.append(entry)
     return entries
 
 

@@ -111,10 +111,11 @@ def compare(
             )
         )
         services = sorted({incident.service for run in (*old_runs, *new_runs) for incident in run.incidents})
-        for service in services if len(services) > 1 else ():
-            named = replace(series, scenario=f"{series.scenario}, service {service}")
-            old_alone, new_alone = ([run.of_service(service) for run in runs] for runs in (old_runs, new_runs))
-            comparisons.append(_compare_scenario(named, old_alone, new_alone, alpha / len(services), effect))
+        if len(services) > 1:
+            for service in services:
+                named = replace(series, scenario=f"{series.scenario}, service {service}")
+                old_alone, new_alone = ([run.of_service(service) for run in runs] for runs in (old_runs, new_runs))
+                comparisons.append(_compare_scenario(named, old_alone, new_alone, alpha / len(services), effect))
     return comparisons
 
 

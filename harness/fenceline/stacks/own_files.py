@@ -52,10 +52,11 @@ def seed_files(topology: Topology, node: str, seed: SeedDisk, bmc_password: str)
     prefixes = {"own-setup": ""} if node in topology.cluster_nodes else {}
     for name, prefix in (prefixes | {"own-node-setup": f"nodes/{node}/"}).items():
         root = confined(_folder(topology), f"{prefix}{FILES}")
-        for path in filter(Path.is_file, sorted(root.rglob("*"))) if root.is_dir() else ():
-            text = read_file(topology, f"{prefix}{FILES}/{path.relative_to(root)}", bmc_password)
-            assert text is not None
-            seed.add(f"/{path.relative_to(root)}", text, path.stat().st_mode & 0o777)
+        if root.is_dir():
+            for path in filter(Path.is_file, sorted(root.rglob("*"))):
+                text = read_file(topology, f"{prefix}{FILES}/{path.relative_to(root)}", bmc_password)
+                assert text is not None
+                seed.add(f"/{path.relative_to(root)}", text, path.stat().st_mode & 0o777)
         if (script := read_file(topology, f"{prefix}{SETUP}", bmc_password)) is not None:
             seed.add(f"/etc/fenceline/{name}.sh", script, 0o755)
             seed.setup.append(f"sh -x /etc/fenceline/{name}.sh")

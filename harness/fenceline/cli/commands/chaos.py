@@ -163,8 +163,9 @@ def run(args: argparse.Namespace) -> int:
         if not outcomes:
             raise
         log_progress(error.message)
-    for line in soak.trends() if soak else ():
-        print(line)
+    if soak:
+        for line in soak.trends():
+            print(line)
     return _exit_status(print_outcomes(outcomes), status)
 
 

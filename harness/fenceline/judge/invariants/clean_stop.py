@@ -57,7 +57,9 @@ def ignored_commands(history: History) -> Iterator[tuple[FaultRecord, FaultStage
     If another fault was active or had just ended, or the user's own configuration may have longer timeouts, the cluster
     is not to blame. The run is then INVALID, because the fault was never confirmed.
     """
-    for record in () if history.topology.stack.runs_own_configuration else fault_records(history):
+    if history.topology.stack.runs_own_configuration:
+        return
+    for record in fault_records(history):
         if record.unconfirmed and record.unconfirmed.was_ignored:
             causes = causes_of(history).during(Span(record.begin.t_ns, record.unconfirmed.t_ns))
             if all(cause.record is record or cause.impact == Impact() for cause in causes):

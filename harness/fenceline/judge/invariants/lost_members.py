@@ -57,7 +57,9 @@ def lost_member_is_fenced(history: History) -> CheckResult:
 
 def unfenced_losses(history: History) -> Iterator[tuple[Loss, TimeLimit]]:
     """Yield (loss, limit) for each lost node that has not been fenced in time. The log may end before that."""
-    for loss in all_losses(history) if history.topology.fencing.method != "none" else ():
+    if history.topology.fencing.method == "none":
+        return
+    for loss in all_losses(history):
         limit = _unfenced(history, loss)[0]
         if limit and not exempt_times(fencing_postponed(history, loss)).holds_at(history.log_end_ns - 1):
             yield loss, limit

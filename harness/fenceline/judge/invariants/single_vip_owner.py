@@ -48,8 +48,9 @@ def single_vip_owner(history: History) -> CheckResult:
             )
         _judge_claims(history, tally, key)
     for name, service in history.topology.services.items():
-        for kind in (DIRECT, ROUTED) if service.vip and service.active == "one" and not service.real_servers else ():
-            _judge_replies(history, tally, name, kind)
+        if service.vip and service.active == "one" and not service.real_servers:
+            for kind in (DIRECT, ROUTED):
+                _judge_replies(history, tally, name, kind)
     vips = tally.require_observed(history, keys)
     return tally.result(vips and f"never had two owners: {vips}", otherwise="no VIP")
 

@@ -190,19 +190,20 @@ class Causes:
         """
         history = self._history
         is_remote = node in history.topology.nodes_with("remote")
-        for wish in history.of(Unclean, during=Span(ns - self.reaction_ns)) if is_remote else ():
-            view = history.last(View, wish.node, wish.t_ns)
-            if view is None or wish.target not in history.topology.cluster_nodes or Edge.of(wish).earliest_ns > ns:
-                continue
-            blocking = {
-                member: cause
-                for cause in self.faults
-                for member in cause.impact.left | cause.impact.unable_to_connect
-                if wish.t_ns in cause.record.span
-            }
-            survivors = view.members - {wish.target}
-            if survivors <= blocking.keys() and self.is_legitimate_victim(wish.target, wish.t_ns):
-                return [blocking[member] for member in sorted(survivors)]
+        if is_remote:
+            for wish in history.of(Unclean, during=Span(ns - self.reaction_ns)):
+                view = history.last(View, wish.node, wish.t_ns)
+                if view is None or wish.target not in history.topology.cluster_nodes or Edge.of(wish).earliest_ns > ns:
+                    continue
+                blocking = {
+                    member: cause
+                    for cause in self.faults
+                    for member in cause.impact.left | cause.impact.unable_to_connect
+                    if wish.t_ns in cause.record.span
+                }
+                survivors = view.members - {wish.target}
+                if survivors <= blocking.keys() and self.is_legitimate_victim(wish.target, wish.t_ns):
+                    return [blocking[member] for member in sorted(survivors)]
         return []
 
     def _waited_for_peer(self, cause: Cause, node: str, ns: int) -> bool:

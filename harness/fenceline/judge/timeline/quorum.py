@@ -54,7 +54,9 @@ def _false_quorum(history: History) -> Iterator[Interval]:
     """
     topology, settings = history.topology, history.topology.stack.quorum
     must_wait = settings.wait_for_all and settings.policy == "two_node"
-    for node in () if settings.last_man_standing else topology.cluster_nodes:  # its expected votes follow the losses
+    if settings.last_man_standing:  # its expected votes follow the losses
+        return
+    for node in topology.cluster_nodes:
         has_seen_all = True
         for view, end in _views_with_ends(history, node, "power.on"):
             if not isinstance(view, View) or not view.members:

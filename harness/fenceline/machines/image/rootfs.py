@@ -126,15 +126,16 @@ def packages_for(release: str, groups: Collection[str] | None = None) -> Package
     recipe_packages = read_packages(text, groups)
     replacements_file = _release_file(release, "txt")
     install = list(recipe_packages.install)
-    for line in replacements_file.read_text().splitlines() if replacements_file else ():
-        name, *replacements = line.split("#")[0].split() or [""]
-        if name and (name not in read_packages(text).install or not replacements):
-            raise ImageError(
-                f"{replacements_file}: {line!r}: expected the name of a package of the recipe, followed by its "
-                "replacements"
-            )
-        if name in install:
-            install[install.index(name) : install.index(name) + 1] = replacements
+    if replacements_file:
+        for line in replacements_file.read_text().splitlines():
+            name, *replacements = line.split("#")[0].split() or [""]
+            if name and (name not in read_packages(text).install or not replacements):
+                raise ImageError(
+                    f"{replacements_file}: {line!r}: expected the name of a package of the recipe, followed by its "
+                    "replacements"
+                )
+            if name in install:
+                install[install.index(name) : install.index(name) + 1] = replacements
     return PackageList(tuple(install), recipe_packages.extract)
 
 

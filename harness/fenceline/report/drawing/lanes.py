@@ -257,7 +257,9 @@ def overlaps(history: History, judgement: Judgement) -> dict[tuple[str, str, obj
         ("single mount", exclusive_mounts(history.topology), "also mounted on"),
         ("single VIP owner", addresses(history.topology), "also on"),
     ):
-        for key in keys if check in flagged else ():
+        if check not in flagged:
+            continue
+        for key in keys:
             for held, other in permutations(history.held(key), 2):
                 if held.node != other.node and held.span.overlaps(other.span):
                     both = history.logged(held.span & other.span)

@@ -41,7 +41,9 @@ class DrbdDiagnosis(Diagnosis):
         """Yield the time after a failed attempt to lift the ban of a replica, if it was never promoted afterwards."""
         text = "DRBD's fencing constraint stayed, because the handler that removes it returned {status} on {node}"
         promotions = [event for event in self._events(DrbdRole) if event.role == "Primary"]
-        for event in self._events(DrbdHandler) if self.failure.logged("placed constraint") else ():
+        if not self.failure.logged("placed constraint"):
+            return
+        for event in self._events(DrbdHandler):
             is_promoted = any(later.node == event.node and later.t_ns > event.t_ns for later in promotions)
             if event.helper == "after-resync-target" and event.status and not is_promoted:
                 cause = Cause(filled(text, event), self._settings("after-resync-target"))

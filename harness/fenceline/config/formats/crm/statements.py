@@ -117,9 +117,10 @@ def extract_statements(source: Source, notes: NoteCollector | None = None) -> li
     if _is_shell_script(source):
         interpret_script(source, collector)
         # the script writes a file that is loaded by hand
-        for lines in () if collector.statements else collector.files.values():
-            if any(_STATEMENT.match(line) for _, line in lines):
-                collector.command(lines[0][0], ["crm", "configure"], lines)
+        if not collector.statements:
+            for lines in collector.files.values():
+                if any(_STATEMENT.match(line) for _, line in lines):
+                    collector.command(lines[0][0], ["crm", "configure"], lines)
         for number, text in _statements_between_calls(source):
             collector.add_statement(number, text)
         return sorted(collector.statements, key=lambda statement: statement[0])

@@ -320,27 +320,26 @@ def check_service_storage(config: SourceConfig, _budget: float) -> Iterator[Diag
         }
         for name, resources in resources_by_service.items():
             for reference, resource in resources:
-                for attribute, value in (
-                    resource.attributes.items() if resource.tag not in ("fs", "netfs", "clusterfs") else ()
-                ):
-                    other_service = next(
-                        (
-                            other
-                            for other, folders in mounts.items()
-                            if other != name
-                            and any(value.startswith(f"{folder}/") for folder in folders - mounts[name])
-                        ),
-                        None,
-                    )
-                    if other_service:
-                        yield diagnostic_at(
-                            source.at(resource.line),
-                            source.at(reference.line),
-                            message=(
-                                f"{name}: {attribute}={value} is on the disk of {other_service}: the service does "
-                                "not start when the two are on different nodes"
+                if resource.tag not in ("fs", "netfs", "clusterfs"):
+                    for attribute, value in resource.attributes.items():
+                        other_service = next(
+                            (
+                                other
+                                for other, folders in mounts.items()
+                                if other != name
+                                and any(value.startswith(f"{folder}/") for folder in folders - mounts[name])
                             ),
+                            None,
                         )
+                        if other_service:
+                            yield diagnostic_at(
+                                source.at(resource.line),
+                                source.at(reference.line),
+                                message=(
+                                    f"{name}: {attribute}={value} is on the disk of {other_service}: the service does "
+                                    "not start when the two are on different nodes"
+                                ),
+                            )
                 group, volume = parse_lvm_path(resource.get("device")) if resource.tag == "fs" else ("", "")
                 active = [lvm for _, lvm in resources if group and lvm.get("vg_name") == group]
                 if active and all(lvm.get("lv_name") not in ("", volume) for lvm in active):

@@ -192,17 +192,16 @@ def check_undefined_resources(config: SourceConfig, _budget: float) -> Iterator[
                 message=f"there is no DRBD resource {name} (defined but unused: {', '.join(sorted(known - used))})",
             )
     devices = {device for block in blocks for device in device_paths(block)}
-    for device in (
-        dict.fromkeys(mounted for mounted, _, _ in mounted_devices(config)) if blocks and used <= known else ()
-    ):
-        if re.match(r"/dev/drbd(\d|_|/by-res/)", device) and device not in devices:
-            yield diagnostic_at(
-                *(location for mounted, _, location in mounted_devices(config) if mounted == device),
-                message=(
-                    f"{device} is not the device of any DRBD resource ({', '.join(sorted(known))}): it cannot be "
-                    "mounted"
-                ),
-            )
+    if blocks and used <= known:
+        for device in dict.fromkeys(mounted for mounted, _, _ in mounted_devices(config)):
+            if re.match(r"/dev/drbd(\d|_|/by-res/)", device) and device not in devices:
+                yield diagnostic_at(
+                    *(location for mounted, _, location in mounted_devices(config) if mounted == device),
+                    message=(
+                        f"{device} is not the device of any DRBD resource ({', '.join(sorted(known))}): it cannot be "
+                        "mounted"
+                    ),
+                )
 
 
 @rule(

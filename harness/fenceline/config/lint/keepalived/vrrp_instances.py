@@ -411,11 +411,9 @@ def check_directors_match(config: SourceConfig, _budget: float) -> Iterator[Diag
                     *locations,
                     message=f"{name}: the directors have different addresses: {', '.join(sorted(differing))}",
                 )
-            for key in (
-                first_addresses.keys() & other_addresses.keys()
-                if first.option("interface") == other.option("interface")
-                else ()
-            ):
+            if first.option("interface") != other.option("interface"):
+                continue
+            for key in first_addresses.keys() & other_addresses.keys():
                 interfaces = [
                     directive.words[directive.words.index("dev") + 1 :][:1]
                     if "dev" in directive.words

@@ -95,7 +95,9 @@ def _judge_wiring(history: History, tally: Tally, cut: PoweredOff) -> None:
     """Check that a fence device cut the power of the requested node and not that of another."""
     previous = history.last(PoweredOff, cut.node, cut.t_ns - 1)
     requests = cut_requests(history, during=Span(previous.t_ns + 1 if previous else history.start_ns, cut.t_ns))
-    for request in requests if all(request.node != cut.node for request in requests) else ():
+    if any(request.node == cut.node for request in requests):
+        return
+    for request in requests:
         replies = history.of(DeviceReply, request.node, Span(request.t_ns, cut.t_ns - 1))
         if all(reply.action != request.action for reply in replies):
             reason = (
@@ -114,25 +116,26 @@ def _judge_supplies(history: History, tally: Tally, node: str) -> None:
     supplies, timeout_ns = set(history.topology.fencing.outlets_of(node)), to_ns(history.topology.fencing.timeout)
     off: dict[tuple[str, int], OutletSwitched] = {}
     cycled: dict[tuple[str, int], OutletSwitched] = {}
-    for event in history.events_of("outlet", "power.off") if len(supplies) > 1 else ():
-        if isinstance(event, OutletSwitched) and event.node == node:
-            outlet = event.device, event.outlet
-            if not event.on:
-                off[outlet] = event
-            elif outlet in off:
-                cycled[outlet] = off.pop(outlet)
-        # A node that was already off gives no other sign that all its supplies were off at once.
-        if set(off) == supplies or (isinstance(event, PoweredOff) and event.node == node):
-            off, cycled = {}, {}
-        if {supply for supply, cut in cycled.items() if cut.t_ns >= event.t_ns - timeout_ns} == supplies:
-            cuts = ", ".join(f"{cut.device} at {history.at(cut.t_ns)}" for cut in cycled.values())
-            reason = f"the power supplies of {node} were switched off and on again one after the other ({cuts})"
-            tally.fail(
-                event.t_ns,
-                f"{reason}, never all at once, and the machine kept running",
-                *cycled.values(),
-                event,
-                kind="supplies-cycled-in-turn",
-                nodes=(node,),
-            )
-            cycled = {}
+    if len(supplies) > 1:
+        for event in history.events_of("outlet", "power.off"):
+            if isinstance(event, OutletSwitched) and event.node == node:
+                outlet = event.device, event.outlet
+                if not event.on:
+                    off[outlet] = event
+                elif outlet in off:
+                    cycled[outlet] = off.pop(outlet)
+            # A node that was already off gives no other sign that all its supplies were off at once.
+            if set(off) == supplies or (isinstance(event, PoweredOff) and event.node == node):
+                off, cycled = {}, {}
+            if {supply for supply, cut in cycled.items() if cut.t_ns >= event.t_ns - timeout_ns} == supplies:
+                cuts = ", ".join(f"{cut.device} at {history.at(cut.t_ns)}" for cut in cycled.values())
+                reason = f"the power supplies of {node} were switched off and on again one after the other ({cuts})"
+                tally.fail(
+                    event.t_ns,
+                    f"{reason}, never all at once, and the machine kept running",
+                    *cycled.values(),
+                    event,
+                    kind="supplies-cycled-in-turn",
+                    nodes=(node,),
+                )
+                cycled = {}

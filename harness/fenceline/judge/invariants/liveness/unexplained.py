@@ -77,7 +77,9 @@ def judge_each_node(history: History, tally: Tally, name: str) -> None:
     again.
     """
     causes, budget_s = causes_of(history), history.topology.services[name].failover_budget
-    for node in sorted(history.topology.service_nodes) if history.is_ready else ():
+    if not history.is_ready:
+        return
+    for node in sorted(history.topology.service_nodes):
         requests = [request for request in writes_or_probes(history, name) if request.recipient == node]
         stops = [stop.span for stop in instance_interruptions(history, name, node) if stop.how is not Ended.OFF]
         for gap in outage_gaps(requests, history.end_ns):

@@ -210,10 +210,13 @@ class PacemakerDiagnosis(Diagnosis):
         yield from self._fencings.false_confirmations()
         is_disabled = PACEMAKER.is_false(cib.properties.get("stonith-enabled", ""))
         was_disabled = not cib.is_known and failure.decisions("fencing.disabled", Span())
-        for loss in failure.decisions("member.lost") if is_disabled or was_disabled else ():
-            if loss.member == failure.old_owner:
-                text = filled("{node} lost {member} and took over without fencing it, because fencing is off", loss)
-                yield Cause(text, listed("`stonith-enabled=false`", quoted(cib.properties, "^no-quorum-policy=ignore")))
+        if is_disabled or was_disabled:
+            for loss in failure.decisions("member.lost"):
+                if loss.member == failure.old_owner:
+                    text = filled("{node} lost {member} and took over without fencing it, because fencing is off", loss)
+                    yield Cause(
+                        text, listed("`stonith-enabled=false`", quoted(cib.properties, "^no-quorum-policy=ignore"))
+                    )
         keys = ownership_keys(self.topology, failure.service) if cib.is_known else []
         for held in self.history.held_any(keys):
             others = [other for other in self.history.held(held.key) if other.node != held.node]
@@ -289,7 +292,9 @@ class PacemakerDiagnosis(Diagnosis):
         for _, event in self._service.failed[-1:]:
             threshold = cib.meta(event.resource, "migration-threshold")[1]
             yield Cause(filled("Pacemaker restarted {resource} in place on {on}", event), threshold)
-        for node in others if owner else ():
+        if not owner:
+            return
+        for node in others:
             if (
                 max(placement.locations(node), default=(0, ""))[0]
                 > max(placement.locations(str(owner)), default=(0, ""))[0]

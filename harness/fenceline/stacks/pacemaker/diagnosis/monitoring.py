@@ -34,23 +34,24 @@ class Monitoring:
             for event in failure.decisions("transition.action")
             if event.subject.partition(":")[0] in self._service.placement.needed
         ]
-        for outage in failure.downtime if cib.is_known and failure.incident else ():
-            record = failure.fault_before(outage.start_ns)
-            since_ns = record.begin.t_ns if record else outage.start_ns - SECOND
-            later = sorted((event for event in reactions if event.t_ns >= since_ns), key=lambda event: event.t_ns)
-            span, fault = Span(outage.start_ns, min(first_ns(later), outage.end_ns)), failure.fault_name(record)
-            if span.length_ns <= 0:
-                continue
-            noticed = later[0].resource if later else ""
-            networks = self._history.topology.networks_with("service")
-            cuts = IntervalSet(
-                cut for net in networks for cut in self._history.cable_cuts(failure.old_owner or "", net)
-            )
-            if not noticed and (cuts & [span]):
-                yield Wait(span, self._unnoticed_cut(fault))
-            else:
-                is_storage = bool(record and record.impact.io_timeout_s)
-                yield Wait(span, self._unnoticed_failure(noticed or self._suspect(span, is_storage), fault, span))
+        if cib.is_known and failure.incident:
+            for outage in failure.downtime:
+                record = failure.fault_before(outage.start_ns)
+                since_ns = record.begin.t_ns if record else outage.start_ns - SECOND
+                later = sorted((event for event in reactions if event.t_ns >= since_ns), key=lambda event: event.t_ns)
+                span, fault = Span(outage.start_ns, min(first_ns(later), outage.end_ns)), failure.fault_name(record)
+                if span.length_ns <= 0:
+                    continue
+                noticed = later[0].resource if later else ""
+                networks = self._history.topology.networks_with("service")
+                cuts = IntervalSet(
+                    cut for net in networks for cut in self._history.cable_cuts(failure.old_owner or "", net)
+                )
+                if not noticed and (cuts & [span]):
+                    yield Wait(span, self._unnoticed_cut(fault))
+                else:
+                    is_storage = bool(record and record.impact.io_timeout_s)
+                    yield Wait(span, self._unnoticed_failure(noticed or self._suspect(span, is_storage), fault, span))
 
     def _unnoticed_cut(self, fault: str) -> Cause:
         cib = self._cib
