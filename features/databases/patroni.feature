@@ -76,4 +76,4 @@ Feature: Patroni with etcd
     And the power of the primary is cut
     Then "pgsql" does not answer for 30 seconds
     When Patroni is resumed
-    Then a replica is promoted within 45 seconds
+    Then a replica is promoted within 45 seconds, counted from "is resumed"

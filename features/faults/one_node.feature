@@ -49,7 +49,7 @@ Feature: Faults of one resource on one node
     When the data disk of "ledger" vanishes on the active node
     Then the invariant "failover budget" is violated within 60 seconds
     When the power of the active node is cut
-    Then "ledger" relocates to the standby within 30 seconds
+    Then "ledger" relocates to the standby within 30 seconds, counted from "the power of"
     And no acknowledged record of "ledger" is lost
 
   Scenario: A monitor that keeps failing moves the service at the migration threshold

@@ -10,7 +10,7 @@ Feature: Fence device failure
     Then "web" does not answer for 20 seconds
     And nothing was taken over before the fencing
     When the fencing device of the active node works again
-    Then the active node is fenced within 90 seconds
-    And "web" relocates to the standby within 120 seconds
+    Then the active node is fenced within 90 seconds, counted from "works again"
+    And "web" relocates to the standby within 120 seconds, counted from "works again"
     And the file system was never mounted on two nodes
     And nothing was taken over before the fencing

@@ -29,8 +29,8 @@ Feature: Fencing levels
     Then "web" does not answer for 40 seconds
     And nothing was taken over before the fencing
     When the power distribution unit "pdu-b" works again
-    Then the active node is fenced within 120 seconds
-    And "web" relocates to the standby within 140 seconds
+    Then the active node is fenced within 120 seconds, counted from "works again"
+    And "web" relocates to the standby within 140 seconds, counted from "works again"
 
   @fencing
   Scenario: The node that runs the service wins the fence race

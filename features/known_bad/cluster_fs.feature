@@ -84,7 +84,7 @@ Feature: Cluster file system without effective fencing
     Then the invariant "failover budget" is violated within 40 seconds
     # The records can be read back only on the other node.
     When the power of the active node is cut
-    Then "guest-1" relocates to the standby within 25 seconds
+    Then "guest-1" relocates to the standby within 25 seconds, counted from "the power of"
 
   @control @storage
   Scenario: A monitor that reads the disk moves the services off a node that has lost it

@@ -77,5 +77,5 @@ Feature: Diverging DRBD replicas
     And the standby is taken out of standby
     Then both replicas of "r" are up to date within 60 seconds
     When the disk of "r" on the active node fails
-    Then 20 more records are acknowledged by "mysql" within 60 seconds
+    Then 20 more records are acknowledged by "mysql" within 60 seconds, counted from "fails"
     And no acknowledged record of "mysql" is lost

@@ -37,7 +37,7 @@ Feature: Clusters that do not fully recover
     When the heartbeat network of the active node is cut
     Then the active node is fenced within 15 seconds
     When the networks of the active node are restored
-    Then "web" relocates to the standby within 40 seconds
+    Then "web" relocates to the standby within 40 seconds, counted from "are restored"
 
   @control @fencing
   Scenario: A node that delays its start beyond SBD's msgwait rejoins
@@ -45,4 +45,4 @@ Feature: Clusters that do not fully recover
     When the heartbeat network of the active node is cut
     Then the active node is fenced within 15 seconds
     When the networks of the active node are restored
-    Then "web" relocates to the standby within 40 seconds
+    Then "web" relocates to the standby within 40 seconds, counted from "are restored"

@@ -22,7 +22,7 @@ Feature: IPv6 service addresses
     When the heartbeat network of the active node is cut
     Then duplicate address detection fails on the standby within 20 seconds
     When the power of the active node is cut
-    Then "web" does not answer for 20 seconds
+    Then "web" does not answer for 20 seconds, counted from "the power of"
 
   # keepalived adds its addresses without duplicate address detection.
   @known_bad

@@ -110,7 +110,7 @@ Feature: Cluster file system
     And the first node has lost sight of the second node within 20 seconds
     Then "farm" is frozen on the first node for 5 seconds
     When the operator tells the first node by hand that the second node is off
-    Then "farm" is written through the first node again within 60 seconds
+    Then "farm" is written through the first node again within 60 seconds, counted from "by hand"
     And the cluster file system froze until the lost node was fenced
 
   @storage @fencing

@@ -56,7 +56,7 @@ Feature: Replicated disk
     Then both replicas of "r0" are up to date within 60 seconds
     And nobody is fenced
     When "ledger" is moved to the standby
-    Then "ledger" relocates to the standby within 45 seconds
+    Then "ledger" relocates to the standby within 45 seconds, counted from "is moved"
     And no acknowledged record of "ledger" is lost
     And no replica had a history of its own
 

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import contextlib
+import itertools
 
 import pytest
 
@@ -17,15 +18,18 @@ _CHANGES = {"fault": Change.FAULT, "heal": Change.HEAL, "command": Change.COMMAN
 
 
 def run(context, steps: str) -> None:
-    """Run steps such as "given:fault 1, heal 2, wait 3, then", each of which takes a second."""
+    """Run steps such as "given:fault 1, heal 2, wait 3, then", each of which takes a second.
+
+    "then" expects the service to run, and "then X" expects something about X.
+    """
     for step in steps.split(", "):
         kind, _, text = step.rpartition(":")
         change = _CHANGES.get(text.split()[0])
-        with context.steps.running(kind or ("then" if text == "then" else "when"), text):
+        with context.steps.running(kind or ("then" if text.startswith("then") else "when"), text):
             with context.windows.acting(change) if change else contextlib.nullcontext():
                 context.clock.sleep(1)
-            if text == "then":
-                context.windows.close_group()
+            if text.startswith("then"):
+                context.windows.note_expectation(text.removeprefix("then "), ends_phase=text == "then")
 
 
 @pytest.mark.parametrize(
@@ -38,6 +42,11 @@ def run(context, steps: str) -> None:
         ("command, wait, fault 1", "command"),
         ("fault 1, then, fault 2", "fault 2"),
         ("fault 1, then, wait, heal 1", "heal 1"),
+        ("fault 1, then quorum, fault 2", "fault 1"),
+        ("fault 1, then quorum, wait, heal 1", "fault 1"),
+        ("fault 1, then fenced, fault 2", "fault 2"),
+        ("fault 1, then, fault 2, then quorum, fault 3", "fault 2"),
+        ("command 1, then quorum, fault 1", "command 1"),
         ("fault 1, then, wait", "fault 1"),
         ("fault 1, then, command", "fault 1"),
         ("command 1, then, command 2", "command 1"),
@@ -47,9 +56,50 @@ def run(context, steps: str) -> None:
         ("given:command 1, wait", "command 1"),
     ],
 )
-def test_a_window_starts_at_the_first_action_since_the_previous_then_step(context, steps, since):
+def test_a_window_starts_at_the_first_action_of_its_phase(context, steps, since):
     run(context, steps)
-    assert context.windows.current().since == since
+    assert context.windows.current("fenced").since == since
+
+
+@pytest.mark.parametrize(
+    ("steps", "since"),
+    [
+        ("fault 1, wait, heal 1", "heal 1"),
+        ("fault 1, fault 2, heal 1, heal 2", "heal 1"),
+        ("heal 1, fault 2", "heal 1"),
+    ],
+)
+def test_the_deadline_of_a_state_starts_at_a_later_healing(context, steps, since):
+    run(context, steps)
+    assert context.windows.current("in sync", is_state=True).since == since
+    assert context.windows.current("in sync", has_deadline=False, is_state=True).since == steps.partition(",")[0]
+
+
+@pytest.mark.parametrize("is_state", [False, True])
+def test_no_other_then_step_or_wait_moves_a_window(context, is_state):
+    def since(steps) -> str:
+        context.windows.restart()
+        run(context, ", ".join(steps))
+        return context.windows.current("fenced", is_state=is_state).since
+
+    for kinds in itertools.product(("fault", "heal", "command", "then"), repeat=3):
+        steps = ["fault 0", *(kind if kind == "then" else f"{kind} {number}" for number, kind in enumerate(kinds, 1))]
+        for position, inserted in itertools.product(range(1, 5), ("then quorum", "wait")):
+            assert since([*steps[:position], inserted, *steps[position:]]) == since(steps), (steps, position, inserted)
+
+
+def test_a_name_that_fits_several_steps_is_refused(context):
+    run(context, "fault 1, fault 2")
+    with pytest.raises(FaultError, match="several steps"), context.counting_from("fault"):
+        pass
+
+
+def test_healing_nothing_starts_no_window(context):
+    scenario = Scenario(context, lambda: None)
+    scenario.step("When I put the standby into standby for 5 seconds")
+    context.windows.note_expectation("fails over", ends_phase=True)
+    scenario.step("When all faults are healed")
+    assert "into standby" in context.windows.current("relocates").since
 
 
 @pytest.mark.parametrize(("words", "seconds_ago"), [("FAULT 1", 4), ("wait", 2), ("fault 2", 1)])
@@ -81,9 +131,11 @@ def test_an_event_before_the_last_fault_is_no_reaction_to_it(context):
         ["When 15 seconds pass", 'When I run "crm_mon -1" on the standby'],
         ["When 15 seconds pass", "When the standby is put into standby"],
         ["When 15 seconds pass", "When all faults are healed"],
+        ["Then the standby is not fenced for 15 seconds", "When the standby is put into standby"],
+        ["Then the standby is not fenced for 15 seconds", "When all faults are healed"],
         ["When the storage network of the standby is cut for 15 seconds", "When the fault is over"],
     ],
-    ids=["look", "harmless fault", "healing", "timed fault"],
+    ids=["look", "harmless fault", "healing", "Then and harmless fault", "Then and healing", "timed fault"],
 )
 def test_a_later_step_gives_the_cluster_no_more_time(context, between):
     scenario = Scenario(context, lambda: None)

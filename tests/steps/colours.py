@@ -43,7 +43,7 @@ def acted(context, change: Change = Change.FAULT, seconds_ago: float = 0.0) -> N
 
 def fault_was(context, seconds_ago: float) -> None:
     """Start a new window in the past."""
-    context.windows.close_group()
+    context.windows.start_phase()
     acted(context, seconds_ago=seconds_ago)
 
 

@@ -6,7 +6,10 @@ import pytest
 
 from fenceline.api.scenario import Scenario
 from fenceline.core.errors import FaultError
-from fenceline.model.event import Expectation, FaultUnconfirmed, events_of
+from fenceline.judge import History
+from fenceline.judge.expectations.decision import check_steps
+from fenceline.model.event import Expectation, FaultBegin, FaultUnconfirmed, Recovery, events_of
+from fenceline.model.verdict import Verdict
 from fenceline.steps import everyday
 from tests.steps.colours import A, B, acted, green, keep, red
 
@@ -93,3 +96,17 @@ def test_a_state_after_given_is_a_precondition(context, held, emit, step, messag
         Scenario(context).step(f"Given {step}")
     assert events_of(FaultUnconfirmed, context.run.log.events())
     assert not events_of(Expectation, context.run.log.events())
+
+
+@pytest.mark.parametrize("later_fault", [False, True])
+def test_a_failback_after_the_final_cleanup_is_no_stay(context, after_fault, reply, emit, later_fault):
+    """The cleanup stands in for the topology's failure-timeout."""
+    with keep(context, reply, "rs-01"):
+        green(everyday.stays_on, context, "web", A)
+    if later_fault:
+        context.run.log.add(FaultBegin(id="9", fault="standby", targets=["rs-01"], params={}))
+    context.run.log.add(Recovery(cleaned=["web-daemon_monitor"]))
+    context.clock.sleep(2)
+    reply("rs-02")
+    steps = check_steps(History(context.run.log.events(), context.cluster.topology))
+    assert (steps.verdict is Verdict.FAIL) is not later_fault

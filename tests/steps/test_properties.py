@@ -309,19 +309,24 @@ CASES = [
 ]
 
 
-def harmless_fault(context) -> None:
-    with context.windows.acting(Change.FAULT):
+def harmless(change: Change, context) -> None:
+    with context.windows.acting(change):
         pass
 
 
 #: The cases that wait for the service's return.
-RETURNS = [case for case in CASES if case.at_fault is World.stop and case.step is not remote_nodes.held_by_another]
+RETURNS = [
+    case
+    for case in CASES
+    if case.at_fault is World.stop and case.step not in (remote_nodes.held_by_another, databases.follows)
+]
 #: {name: (keyword, step)} for the steps that must not help the step after them
 INSERTIONS = {
     "wait": ("when", lambda context: waiting.time_passes(context, "7")),
     "command": ("when", lambda context: commands.run_command(context, "crm_mon -1", NODE_A)),
     "Then that waits": ("then", lambda context: drbd.not_primary(context, NODE_A, "r0", "4")),
-    "harmless fault": ("when", harmless_fault),
+    "harmless fault": ("when", functools.partial(harmless, Change.FAULT)),
+    "harmless healing": ("when", functools.partial(harmless, Change.HEAL)),
     "Then that looks": ("then", lambda context: commands.exits_with(context, "true", NODE_A, "0", "60")),
 }
 
@@ -371,15 +376,16 @@ def test_nothing_but_the_cluster_turns_a_failure_into_a_pass(case, tmp_path):
         assert verdict(case, next(folders), bad_s, inserted=inserted) is not Verdict.PASS, inserted
     if has_deadline:
         assert verdict(case, next(folders), bad_s, deadline_s=0.5) is Verdict.FAIL
+        assert verdict(case, next(folders), bad_s, inserted=["Then that waits", "harmless fault"]) is not Verdict.PASS
         assert verdict(case, next(folders), 9.1, inserted=["wait"]) is not Verdict.PASS
 
 
 @pytest.mark.integration
 @pytest.mark.parametrize("case", RETURNS, ids=lambda case: case.step.__name__)
-def test_a_then_step_before_a_second_fault_hides_no_downtime(case, tmp_path):
-    inserted = ["Then that waits", "harmless fault"]
-    assert verdict(case, tmp_path / "slow", 5.1, inserted=inserted) is Verdict.FAIL
-    assert verdict(case, tmp_path / "in time", 5.1, deadline_s=7, inserted=inserted) is Verdict.PASS
+def test_a_healing_hides_no_downtime(case, tmp_path):
+    assert verdict(case, tmp_path / "open", 5.1, inserted=["Then that waits", "harmless healing"]) is Verdict.FAIL
+    assert verdict(case, tmp_path / "over", 5.1, inserted=["wait", "harmless healing"]) is not Verdict.PASS
+    assert verdict(case, tmp_path / "good", 5.1, 7, ["Then that waits", "harmless healing"]) is Verdict.PASS
 
 
 @pytest.mark.integration

@@ -24,8 +24,8 @@ _INTRODUCTION = """\
 This page lists every step that a scenario can use, by topic. Words in capitals are [placeholders](#placeholders).
 [Faults](faults.md) describes what each fault does, and [Extend Fenceline](../how-to/extend.md) shows how to add a step.
 
-- **A window** starts at the first action since the previous `Then` step; waits, commands alone, scheduled steps and
-  the end of a timed fault start no new one. To start at another step, name it: `, counted from "is switched on"`.
+- **A window** starts at the first action since a `Then` step last expected the service to run, or the same thing as
+  now. Only the deadline of a state starts at a later healing. To name another step, add `, counted from "WORDS"`.
   "Within N seconds" counts from there, and so do `nobody is fenced` and `was not interrupted`.
   [How a run is judged](../explanation/judging.md#expectations) has the details.
 - **A `When` step that describes a state**, such as `the replica is 10 blocks behind within 30 seconds`, does not cause

@@ -87,9 +87,10 @@ class Scenario:
     A `node` is a node's name or a role, such as "the active node", "the standby" or "the DC". A role means the node
     that had it at the start, except for "the node that serves now". `service` defaults to that of the test.
 
-    Times are seconds on the cluster's clock. `within_s` counts from the first `inject`, `heal` or `run` since the
-    previous expectation, but `run` alone starts no new window. `counting_from` names another call. Where `within_s` is
-    `None`, a failover or a fencing gets the service's budget, and a state is checked when the cluster has settled.
+    Times are seconds on the cluster's clock. `within_s` counts from the first `inject`, `heal` or `run` since the test
+    last expected the service to run, or the same thing as now. For a state, it counts from a later `heal`. `run` alone
+    starts no new window, and `counting_from` names another call. Where `within_s` is `None`, a failover or a fencing
+    gets the service's budget, and a state is checked when the cluster has settled.
     """
 
     def __init__(self, context: ScenarioContext, bring_up: Callable[[], None] | None = None) -> None:
@@ -201,7 +202,7 @@ class Scenario:
     # -- expectations --
 
     def counting_from(self, words: str) -> contextlib.AbstractContextManager[None]:
-        """Return a `with` block whose expectations count from the last step or call that contains `words`."""
+        """Return a `with` block whose expectations count from the one step or call that contains `words`."""
         return self._started().counting_from(words)
 
     @_step("then")
@@ -314,7 +315,7 @@ class Scenario:
             return "it does not answer" if is_probed and not cluster.services.is_answering(service) else ""
 
         self._expect_samples(
-            "state", problem, f"{service} running on {wanted or 'one node'}", within_s, service=service
+            "service", problem, f"{service} running on {wanted or 'one node'}", within_s, service=service
         )
 
     @_step("then")
@@ -363,14 +364,15 @@ class Scenario:
         """Expect an event of a class from `fenceline.events` for which `where` is true, and return it."""
         if cls is LoggedLine:
             raise FaultError("to wait for a line, use expect_log_line")
-        log, earliest_ns = self._context.run.log, self._context.windows.current().earliest_ns
+        what = f"the event {cls.__name__}"
+        log, earliest_ns = self._context.run.log, self._context.windows.current(what).earliest_ns
 
         def wanted() -> E | None:
             return next(
                 (each for each in events_of(cls, log.events()) if each.t_ns >= earliest_ns and where(each)), None
             )
 
-        self._expect_samples("condition", lambda: wanted() or "there was none", f"the event {cls.__name__}", within_s)
+        self._expect_samples("condition", lambda: wanted() or "there was none", what, within_s)
         return cast(E, wanted())
 
     @_step("then")
@@ -385,7 +387,8 @@ class Scenario:
         context, name = self._context, node and self.node(node)
         if within_s is not None and not present:
             raise FaultError("a line that must not appear has no deadline: remove within_s")
-        earliest_ns = None if within_s is None else context.windows.current().earliest_ns
+        what = f'{"a" if present else "no"} line with "{pattern}" in the log of {name or "any node"}'
+        earliest_ns = None if within_s is None else context.windows.current(what).earliest_ns
 
         def look() -> str | Event:
             silent = wait_for_lines(context, name) if within_s is None else []
@@ -394,7 +397,6 @@ class Scenario:
             require_all_lines(context, name, silent)
             return "there is none" if present else ""
 
-        what = f'{"a" if present else "no"} line with "{pattern}" in the log of {name or "any node"}'
         self._expect_samples("condition" if present else "state", look, what, within_s)
 
     @_step("then")

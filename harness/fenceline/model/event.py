@@ -948,6 +948,7 @@ class Expectation(Event):
         seconds: The deadline of an "eventually". In the other modes, how long the step itself had to last.
         earliest_ns: When the last fault began. No earlier event can be a reaction to it.
         acted_ns: When the last fault or healing was complete.
+        phase_ns: When the first action since the service was last expected to run began.
         begun_ns: When the step began.
         later_action: The last action, if the window starts at another one.
         is_named: The scenario has named ``since``.
@@ -963,6 +964,7 @@ class Expectation(Event):
     since_ns: int
     earliest_ns: int
     acted_ns: int
+    phase_ns: int | None = None
     begun_ns: int
     later_action: str = ""
     is_named: bool = False

@@ -2,8 +2,9 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping, Sequence
-from contextlib import contextmanager, suppress
+import math
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+from contextlib import AbstractContextManager, contextmanager, suppress
 from contextvars import ContextVar
 from typing import TYPE_CHECKING, Any
 
@@ -90,7 +91,7 @@ class ScenarioFaults:
             for active in cluster.faults.active_by_name(name)
             if all(getattr(active.fault, key) == value for key, value in parameters.items())
         ]
-        with self._context.windows.acting(Change.HEAL):
+        with self._healing(chosen) if chosen else self._context.windows.acting(Change.HEAL):
             if not chosen and not any(
                 (heal_untracked := getattr(FAULTS[name], "heal_untracked", None))
                 and heal_untracked(cluster, **parameters)
@@ -108,10 +109,16 @@ class ScenarioFaults:
         Raises:
             ClusterError: If a fault could not be healed.
         """
-        with self._context.windows.acting(Change.HEAL):
+        with self._healing(self._context.cluster.faults.active):
             problems = self._context.cluster.faults.heal_all()
         if problems:
             raise ClusterError("could not be healed: " + "; ".join(problems))
+
+    def _healing(self, faults: Iterable[ActiveFault]) -> AbstractContextManager[None]:
+        """Note the block as an action. If all ``faults`` are over already, it starts no window."""
+        now_ns = self._context.clock.now_ns()
+        is_over = ((now_ns - active.begun_ns) / 1e9 > self._durations_s.get(active.id, math.inf) for active in faults)
+        return self._context.windows.acting(Change.COMMAND if all(is_over) else Change.HEAL)
 
     def wait_for_timed_faults(self) -> None:
         """Wait until the faults that have a duration have ended, if they have not yet.

@@ -57,6 +57,8 @@ class Watcher:
         self._context, self._log, self._clock = context, context.run.log, context.clock
         self._predicate, self._look = PREDICATES[predicate], look
         self._has_deadline = self._predicate.mode is Mode.EVENTUALLY and seconds is not None
+        self._subject = arguments.get("what", predicate)  # all samples have the same predicate
+        is_state = self._predicate.watch is not Watch.NO_LONGER
         self._expectation = Expectation(
             id=next(context.expectation_ids),
             text=context.steps.text or predicate,
@@ -66,7 +68,7 @@ class Watcher:
             seconds=seconds,
             begun_ns=self._clock.now_ns(),
             harm=self._predicate.harm,
-            **asdict(context.windows.current(predicate, self._has_deadline)),
+            **asdict(context.windows.current(self._subject, self._has_deadline, is_state)),
         )
 
     def sampling(self, sampler: Sampler) -> Watcher:
@@ -104,7 +106,7 @@ class Watcher:
             return
         expectation, outcome = self._wait_for_deadline() if self._has_deadline else self._wait_out()
         self._log.add(expectation)
-        self._context.windows.note_expectation(expectation.predicate)
+        self._context.windows.note_expectation(self._subject, self._predicate.is_service_up)
         if outcome.verdict is Verdict.PASS:
             self._context.progress(outcome.message)
             return

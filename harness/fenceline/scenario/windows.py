@@ -1,7 +1,8 @@
 """Where the window of an expectation starts.
 
-It starts at the first action since the previous Then step. Waits, commands alone, scheduled steps and the end of a
-timed fault start no new window. The scenario can name another step. The cluster's behaviour has no part in this.
+It starts at the first action since a Then step last expected the service to run, or the same thing as now. Only a
+deadline for a state starts at a later healing. The scenario can name another step. Other Then steps, waits, commands
+alone, scheduled steps, the end of a timed fault and the cluster's behaviour have no part in this.
 """
 
 from __future__ import annotations
@@ -11,6 +12,7 @@ import re
 from collections.abc import Iterator
 from dataclasses import dataclass
 from enum import Enum, auto
+from itertools import chain, takewhile
 
 from fenceline.core.errors import FaultError
 from fenceline.observe.log import EventLog
@@ -43,6 +45,7 @@ class Window:
     since_ns: int
     earliest_ns: int
     acted_ns: int
+    phase_ns: int
     later_action: str = ""
     is_named: bool = False
 
@@ -65,14 +68,16 @@ class Windows:
         self._first_when: int | None = None  # the index of the first group after the Given steps
         #: The actions of each Given or When step, or else its end.
         self._steps: list[list[Action]] = []
-        #: When each predicate was last expected.
+        #: (index of a group, subject) for each phase. The subject "" starts a phase for all expectations.
+        self._phases: list[tuple[int, str]] = [(0, "")]
+        #: When each subject was last expected.
         self._expected_ns: dict[str, int] = {}
         self._has_acted = False
 
     def begin_step(self, kind: str, text: str) -> None:
         """Note the start of a step of ``kind``: given, when, then, or "" for that of the step before."""
         if kind == "when" and self._first_when is None:
-            self.close_group()
+            self.start_phase()
             self._first_when = len(self._groups) - 1
         self._kind, self._has_acted = kind or self._kind, False
         self._text = re.sub(r"^(Given|When|Then|And|But|\*) ", "", text)
@@ -95,9 +100,14 @@ class Windows:
             self._has_acted = True
 
     def close_group(self) -> None:
-        """Note that the scenario has expected something, so that its next fault or healing starts a new window."""
+        """Note that the scenario has expected something, so that a later reaction must follow its next action."""
         if self._groups[-1]:
             self._groups.append([])
+
+    def start_phase(self, subject: str = "") -> None:
+        """Let the next fault or healing start a new window, for all expectations or those of one ``subject``."""
+        self.close_group()
+        self._phases.append((len(self._groups) - 1, subject))
 
     @property
     def is_setting_up(self) -> bool:
@@ -114,20 +124,22 @@ class Windows:
         """Start the windows in the block at an action, or at the last step whose text contains the words ``origin``.
 
         Raises:
-            FaultError: If there is no such step.
+            FaultError: If there is no such step, or if steps with different texts contain the words.
         """
         if isinstance(origin, Action):
             steps = [[origin]]
         elif not (steps := [step for step in self._steps if origin.lower() in step[0].text.lower()]):
             raise FaultError(f"no earlier Given or When step contains {origin!r}, so nothing can count from it")
+        if len(texts := dict.fromkeys(step[0].text for step in steps)) > 1:
+            raise FaultError(f"{origin!r} is a part of several steps, so give more words: {'; '.join(texts)}")
         outer, self._named = self._named, steps[-1]
         try:
             yield
         finally:
             self._named = outer
 
-    def current(self, predicate: str = "", has_deadline: bool = True) -> Window:
-        """Return the window of an expectation of ``predicate`` that is made now."""
+    def current(self, subject: str = "", has_deadline: bool = True, is_state: bool = False) -> Window:
+        """Return the window of an expectation about ``subject`` that is made now."""
         with_faults = [group for group in self._groups if _faults_and_heals(group)]
         # Without any fault or healing, the first command is the only cause that there can be.
         with_commands = [group for group in self._groups[self._first_when :] + self._groups if group]
@@ -138,19 +150,30 @@ class Windows:
             # A deadline may count from the end of a rolling restart, but what must never happen covers all of it.
             heals = [action for action in self._named if action.change is Change.HEAL and has_deadline]
             start = heals[-1] if heals else self._named[0]
-            return Window(start.text, start.start_ns, start.start_ns, max(acted_ns, start.end_ns), is_named=True)
+            ns = start.start_ns
+            return Window(start.text, ns, ns, max(acted_ns, start.end_ns), ns, is_named=True)
         # What happened before the last fault is no reaction to it. Nor does one reaction meet an expectation again
         # after a command.
         cause = next((action for action in reversed(actions) if action.change is Change.FAULT), actions[0])
-        expected_ns, taken = self._expected_ns.get(predicate), [action for each in self._groups for action in each]
+        expected_ns, taken = self._expected_ns.get(subject), [action for each in self._groups for action in each]
         repeated = [action for action in taken if expected_ns is not None and action.start_ns >= expected_ns]
         earliest_ns = max(action.start_ns for action in (cause, *repeated[:1]))
-        later = self.last_action.text if self.last_action.text != group[0].text else ""
-        return Window(group[0].text, group[0].start_ns, earliest_ns, acted_ns, later)
+        first, *_ = phase = self._phase(group, subject)
+        heals = list(takewhile(lambda action: action.change is Change.HEAL, reversed(_faults_and_heals(phase))))
+        start = heals[-1] if heals and is_state and has_deadline else first
+        later = self.last_action.text if self.last_action.text != start.text else ""
+        return Window(start.text, start.start_ns, max(earliest_ns, start.start_ns), acted_ns, first.start_ns, later)
 
-    def note_expectation(self, predicate: str) -> None:
-        """Note that a step has just expected ``predicate``."""
-        self._expected_ns[predicate] = self._log.clock.now_ns()
+    def _phase(self, group: list[Action], subject: str) -> list[Action]:
+        """Return the actions from the start of the phase to the end of ``group``."""
+        last = next((index for index, each in enumerate(self._groups) if each is group), 0)
+        begin = max(index for index, each in self._phases if index <= last and each in ("", subject))
+        return list(chain(*self._groups[begin:last], group))
+
+    def note_expectation(self, subject: str, ends_phase: bool) -> None:
+        """Note that a step has just expected something about ``subject``."""
+        self._expected_ns[subject] = self._log.clock.now_ns()
+        self.start_phase("" if ends_phase else subject)
 
 
 def _faults_and_heals(actions: list[Action]) -> list[Action]:

@@ -12,6 +12,7 @@ from fenceline.judge.expectations.nodes import events_since
 from fenceline.judge.expectations.predicates import Mode, Observation, Watch, predicate
 from fenceline.judge.timeline.causes import COMMAND
 from fenceline.judge.timeline.downtime import RECOVERED_AFTER_NS, STEADY_NS, UNSTEADY_SHARE, steady_ns
+from fenceline.judge.timeline.fault_records import fault_records
 from fenceline.judge.timeline.history import History, first, first_ns
 from fenceline.judge.timeline.host_load import host_delay_s
 from fenceline.judge.timeline.impairment import impact_at
@@ -31,6 +32,7 @@ from fenceline.model.event import (
     HostWait,
     Listen,
     PoweredOff,
+    Recovery,
     Request,
     is_baseline,
 )
@@ -156,7 +158,7 @@ def _owner_at(history: History, service: str, ns: int) -> str | None:
     return responder(history, reply) if reply else None
 
 
-@predicate("fails over", Mode.EVENTUALLY, harm=Harm.DOWNTIME)
+@predicate("fails over", Mode.EVENTUALLY, harm=Harm.DOWNTIME, is_service_up=True)
 def fails_over(history: History, window: Expectation, service: str, node: str | None = None) -> Observation:
     """Another node than before the actions, `node` if given, serves steadily."""
     old = _owner_at(history, service, window.earliest_ns)
@@ -166,13 +168,13 @@ def fails_over(history: History, window: Expectation, service: str, node: str | 
     if old is None:
         return Observation(f"a failover of {service}", doubt="no node had answered for it before the fault")
     if node == old:
-        return Observation(what, detail=f"it cannot fail over to {node}, where it ran already")
+        return Observation(what, detail=f"it ran on {node} already when the last fault began")
     return _takeover(
         history, window, what, service, window.earliest_ns, lambda new: new not in ("", old) and node in (None, new)
     )
 
 
-@predicate("relocates", Mode.EVENTUALLY, harm=Harm.DOWNTIME, needs=("failover {service}",))
+@predicate("relocates", Mode.EVENTUALLY, harm=Harm.DOWNTIME, needs=("failover {service}",), is_service_up=True)
 def relocates(history: History, window: Expectation, service: str, node: str) -> Observation:
     """`node` takes the service over. If it was serving, the service must leave it and come back."""
     what = f"{service} answered {'by way of' if history.topology.services[service].real_servers else 'by'} {node}"
@@ -187,7 +189,7 @@ def relocates(history: History, window: Expectation, service: str, node: str) ->
     return _takeover(history, window, what, service, since_ns, node.__eq__)
 
 
-@predicate("restarted in place", Mode.EVENTUALLY, harm=Harm.DOWNTIME, needs=("restart",))
+@predicate("restarted in place", Mode.EVENTUALLY, harm=Harm.DOWNTIME, needs=("restart",), is_service_up=True)
 def restarted_in_place(history: History, window: Expectation, service: str, node: str) -> Observation:
     """The application starts again on `node` and serves steadily, without a reboot or a move in between."""
     settings, what = history.topology.services[service], f"{service} restarted on {node}"
@@ -217,7 +219,7 @@ def _last_failure_ns(history: History, window: Expectation, service: str, *kinds
     return max([window.since_ns, *(each.sent_ns for each in requests if not each.ok and each.sent_ns < window.t_ns)])
 
 
-@predicate("answers", Mode.EVENTUALLY, Watch.EFFECTS, Harm.DOWNTIME)
+@predicate("answers", Mode.EVENTUALLY, Watch.EFFECTS, Harm.DOWNTIME, is_service_up=True)
 def answers(history: History, window: Expectation, service: str, node: str | None = None) -> Observation:
     """Any outage is over, and the service is answered by `node`, or else by a node that no fault has taken out."""
     topology, since_ns = history.topology, last_return_ns(history, window, service)
@@ -243,7 +245,7 @@ def answers(history: History, window: Expectation, service: str, node: str | Non
     return returned(what, first_ns(reply for reply in replies if reply.t_ns >= since_ns and is_wanted(reply)))
 
 
-@predicate("answers behind a router", Mode.EVENTUALLY, Watch.EFFECTS, Harm.UNANNOUNCED)
+@predicate("answers behind a router", Mode.EVENTUALLY, Watch.EFFECTS, Harm.UNANNOUNCED, is_service_up=True)
 def answers_routed(history: History, window: Expectation, service: str) -> Observation:
     """The client behind a router, which may have missed the move of the VIP, fails no more."""
     what, since_ns = f"{service} answering a client behind a router", _last_failure_ns(history, window, service, ROUTED)
@@ -252,7 +254,7 @@ def answers_routed(history: History, window: Expectation, service: str) -> Obser
     return returned(what, first_ns(good_replies(history, service, since_ns, ROUTED)))
 
 
-@predicate("answers every client", Mode.EVENTUALLY, Watch.EFFECTS, Harm.DOWNTIME)
+@predicate("answers every client", Mode.EVENTUALLY, Watch.EFFECTS, Harm.DOWNTIME, is_service_up=True)
 def answers_every_client(history: History, window: Expectation, service: str) -> Observation:
     """Any outage is over, and no probe fails any more, not even behind a router."""
     seen = answers(history, window, service)
@@ -321,17 +323,29 @@ def _takeovers(history: History, service: str, node: str, span: Span) -> Iterato
             yield address.t_ns, f"{address.node} took the address {address.ip}"
 
 
+def _failback_end_ns(history: History, window: Expectation, service: str) -> int:
+    """Return until when a move of ``service`` is the cluster's own reaction to the actions before ``window``.
+
+    No step waits for a failure-timeout. The final cleanup has the same effect, so it counts if nothing else is done.
+    """
+    later, recovery = Span(window.t_ns), first(history.of(Recovery))
+    is_lasting = (not each.begin.once and each.span.end_ns > window.t_ns for each in fault_records(history))
+    is_left_alone = recovery and not (recovery.switched_on or history.of(FaultBegin, during=later) or any(is_lasting))
+    expires = history.topology.stack.clears_failures(history.topology, service)
+    return history.log_end_ns if window.seconds is None and is_left_alone and expires else window.t_ns
+
+
 @predicate("does not fail over", Mode.NEVER, Watch.REST, Harm.INTERRUPTION)
 def does_not_fail_over(history: History, window: Expectation, service: str) -> Observation:
     """No other node than before the actions answers for the service or takes its VIP. The service may be down."""
     what, owner = f"no failover of {service}", _owner_at(history, service, window.since_ns)
     if owner is None or history.topology.services[service].active == "all":
         return Observation(what, doubt="no single node had answered for it before the fault")
-    signs = list(_takeovers(history, service, owner, Span(window.since_ns, window.t_ns)))
+    signs = list(_takeovers(history, service, owner, Span(window.since_ns, _failback_end_ns(history, window, service))))
     return Observation(what, *min(signs)) if signs else Observation(what)
 
 
-@predicate("stays", Mode.ALWAYS, Watch.REST, Harm.INTERRUPTION)
+@predicate("stays", Mode.ALWAYS, Watch.REST, Harm.INTERRUPTION, is_service_up=True)
 def stays(history: History, window: Expectation, service: str, node: str) -> Observation:
     """No other machine than `node` answers, once it has the service. A director answers through its real servers."""
     before = _last_reply(history, service, window.since_ns)
@@ -339,7 +353,7 @@ def stays(history: History, window: Expectation, service: str, node: str) -> Obs
     arrival_ns = first_ns(reply for reply in replies if responder(history, reply) == node)
     since_ns = max(window.since_ns, min(arrival_ns, latest_onset_ns(history, window, service)))
     what, span = f"{service} on {node}", Span(since_ns, window.t_ns)
-    problems = list(_takeovers(history, service, node, span))
+    problems = list(_takeovers(history, service, node, Span(since_ns, _failback_end_ns(history, window, service))))
     problems += [(off.t_ns, f"{node} went off") for off in history.of(PoweredOff, node, span)]
     is_down = any(window.t_ns in history.span_of(outage).widened(-1) for outage in _outages(history, service))
     if is_down or not is_answering(history, window, service, node):
@@ -347,7 +361,7 @@ def stays(history: History, window: Expectation, service: str, node: str) -> Obs
     return Observation(what, *min(problems)) if problems else Observation(what)
 
 
-@predicate("uninterrupted", Mode.ALWAYS, Watch.REST, Harm.INTERRUPTION)
+@predicate("uninterrupted", Mode.ALWAYS, Watch.REST, Harm.INTERRUPTION, is_service_up=True)
 def uninterrupted(history: History, window: Expectation, service: str) -> Observation:
     """The service is not stopped, restarted, moved or stalled."""
     seen = Observation(f"{service} not interrupted")
@@ -390,7 +404,7 @@ def _interruptions(history: History, window: Expectation, service: str) -> Itera
             yield Span(event.t_ns, event.t_ns), detail
 
 
-@predicate("downtime at most", Mode.ALWAYS, Watch.REST, Harm.DOWNTIME)
+@predicate("downtime at most", Mode.ALWAYS, Watch.REST, Harm.DOWNTIME, is_service_up=True)
 def downtime_at_most(history: History, window: Expectation, service: str, limit_s: float) -> Observation:
     """No incident has a longer failover time, in the whole run unless the step names its start.
 

@@ -10,12 +10,9 @@ from fenceline.judge.exemptions.downtime import counted_downtime
 from fenceline.judge.expectations.predicates import PREDICATES, Mode, Observation
 from fenceline.judge.timeline.history import History, first, once_per_run
 from fenceline.judge.timeline.incidents import incidents
-from fenceline.judge.timeline.intervals import FOREVER, IntervalSet, Span
-from fenceline.judge.timeline.requests import SLOW_NS
+from fenceline.judge.timeline.intervals import IntervalSet, Span
 from fenceline.model.event import Declaration, Expectation, Step
 from fenceline.model.verdict import CheckResult, Verdict
-
-_ABOUT_STOPS = "stops answering", "stopped", "does not hold"
 
 
 @dataclass(frozen=True, slots=True)
@@ -44,7 +41,7 @@ def decide(history: History, expectation: Expectation) -> Outcome:
     if predicate.mode is not Mode.EVENTUALLY:
         if seen.at_ns is None:
             return Outcome(Verdict.PASS, f"{seen.what} (watched for {taken.seconds:.1f} s from {origin})", seen)
-        is_dated = expectation.since_ns <= seen.at_ns < expectation.t_ns
+        is_dated = expectation.since_ns <= seen.at_ns != expectation.t_ns
         when = f"{taken.seconds:.1f}" if is_dated else f"checked {Span(taken.start_ns, expectation.t_ns).seconds:.1f}"
         return Outcome(Verdict.FAIL, f"{seen.detail} ({when} s after {origin}){hint * is_dated}", seen)
     earlier = _earlier_downtime(history, expectation)
@@ -62,20 +59,18 @@ def decide(history: History, expectation: Expectation) -> Outcome:
 
 
 def _earlier_downtime(history: History, expectation: Expectation) -> IntervalSet:
-    """Return the downtime of the incident that the window starts in, which counts towards a deadline for a return.
+    """Return the downtime before the healing at which a window starts, which counts towards the service's deadline.
 
-    Otherwise a Then step and a harmless fault in the middle of a slow failover would restart its deadlines.
+    Otherwise the healing of a harmless fault would restart the deadline of a slow failover. Exempt time is left out,
+    and so is an outage that the scenario has declared.
     """
-    service, since_ns = expectation.arguments.get("service", ""), expectation.since_ns
-    awaits_service = service and expectation.seconds is not None and expectation.predicate not in _ABOUT_STOPS
-    if not awaits_service or expectation.is_named or any(each.invariant for each in history.of(Declaration)):
+    is_declared = any(each.invariant == "failover budget" for each in history.of(Declaration))
+    is_after_healing = expectation.phase_ns is not None and expectation.phase_ns < expectation.since_ns
+    if is_declared or not (is_after_healing and PREDICATES[expectation.predicate].is_service_up):
         return IntervalSet()
-    # An outage begins with the last good reply, which precedes its own fault.
-    ongoing = (
-        each for each in incidents(history, service) if each.start_ns + SLOW_NS < since_ns < (each.end_ns or FOREVER)
-    )
-    spans = IntervalSet(span for incident in ongoing for span in counted_downtime(history, incident).spans)
-    return spans & [Span(end_ns=since_ns)]
+    before = Span(expectation.phase_ns or 0, expectation.since_ns)
+    so_far = incidents(history, expectation.arguments["service"])
+    return IntervalSet(span for incident in so_far for span in counted_downtime(history, incident).spans) & [before]
 
 
 @once_per_run

@@ -74,6 +74,8 @@ def violated(history: History, window: Expectation, invariant: str) -> Observati
         return Observation(what)
     healed_ns = first_ns(history.of(FaultHealed, during=Span(result.at_ns)))
     later = history.of(FaultBegin, during=Span(healed_ns, window.t_ns))
-    if result.at_ns < window.since_ns and any(not fault.is_manual for fault in later):
+    # An incident may begin long before it exceeds a limit.
+    is_old = result.at_ns < window.since_ns and any(not fault.is_manual for fault in later)
+    if is_old and _result(history, replace(window, t_ns=window.since_ns), invariant).verdict is Verdict.FAIL:
         return Observation(what, doubt="it was violated under earlier faults, and only the first violation is known")
     return Observation(what, result.at_ns)

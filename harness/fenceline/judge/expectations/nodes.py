@@ -201,7 +201,7 @@ def _holding(
     return _lasting(history, window, f"the {noun} of {service} {whom}", problem)
 
 
-@predicate("holds", Mode.EVENTUALLY, Watch.REST)
+@predicate("holds", Mode.EVENTUALLY, Watch.REST, is_service_up=True)
 def holds(
     history: History, window: Expectation, service: str, kind: str, node: str | None = None, exclusive: bool = True
 ) -> Observation:

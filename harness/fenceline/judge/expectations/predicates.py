@@ -62,6 +62,7 @@ class Predicate:
         harm: What it means if the expectation is not met.
         needs: The capabilities that the topology must offer. They may quote an argument, as in "records {service}".
         reads_back: The clients' records must be read before the window closes.
+        is_service_up: It says that the service runs, so it ends a phase: see ``fenceline.scenario.windows``.
     """
 
     observe: Callable[..., Observation]
@@ -70,6 +71,7 @@ class Predicate:
     harm: Harm | None
     needs: tuple[str, ...]
     reads_back: bool
+    is_service_up: bool
 
 
 #: All predicates, by the name that logs quote.
@@ -84,11 +86,12 @@ def predicate(
     harm: Harm | None = None,
     needs: tuple[str, ...] = (),
     reads_back: bool = False,
+    is_service_up: bool = False,
 ) -> Callable[[F], F]:
     """Return a decorator that registers a function as the predicate ``name``, with the attributes of ``Predicate``."""
 
     def register(observe: F) -> F:
-        PREDICATES[name] = Predicate(observe, mode, watch, harm, needs, reads_back)
+        PREDICATES[name] = Predicate(observe, mode, watch, harm, needs, reads_back, is_service_up)
         return observe
 
     return register

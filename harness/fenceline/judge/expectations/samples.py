@@ -16,9 +16,15 @@ _SILENCE_NS = 5 * SECOND
 
 
 @predicate("sampled state", Mode.EVENTUALLY, Watch.REST)
-def sampled_state(history: History, window: Expectation, what: str, service: str | None = None) -> Observation:
-    """The step's samples become good, and stay so. With `service`, the state is that it runs."""
+def sampled_state(history: History, window: Expectation, what: str) -> Observation:
+    """The step's samples become good, and stay so."""
     return _lasting(window, what, [sample for sample in history.of(Sample) if sample.expectation == window.id])
+
+
+@predicate("sampled service", Mode.EVENTUALLY, Watch.REST, is_service_up=True)
+def sampled_service(history: History, window: Expectation, what: str, service: str) -> Observation:
+    """Like "sampled state", for samples that show that `service` runs."""
+    return sampled_state(history, window, what)
 
 
 @predicate("sampled condition", Mode.EVENTUALLY)
@@ -29,7 +35,7 @@ def sampled_condition(history: History, window: Expectation, what: str) -> Obser
     return _lasting(window, what, samples[:count])
 
 
-@predicate("recovered", Mode.EVENTUALLY, Watch.EFFECTS, Harm.NO_RECOVERY)
+@predicate("recovered", Mode.EVENTUALLY, Watch.EFFECTS, Harm.NO_RECOVERY, is_service_up=True)
 def recovered(history: History, window: Expectation, service: str) -> Observation:
     """All members are online, and all services run and answer. ``service`` is that of the scenario."""
     checks = history.of(HealthCheck, during=Span(window.begun_ns, window.t_ns))
