@@ -112,8 +112,8 @@ class Stack(Protocol):
     def standby(self, node: str, on: bool) -> None:
         """Put ``node`` into standby, or take it out."""
 
-    def cleanup(self) -> None:
-        """Clear the recorded failures, so that the next scenario sees only its own."""
+    def cleanup(self, node: str | None = None) -> None:
+        """Clear the failures that are recorded for ``node``, or for all nodes."""
 
     def epoch(self) -> int | None:
         """Return the version counter of the cluster configuration, or None if the stack has none.

@@ -51,7 +51,14 @@ def test_agent_is_replaced_until_healed(cluster, name, parameters, seen):
     with ticking(cluster):
         cluster.faults.heal(active)
     assert "umount -l /usr/lib/ocf/resource.d/heartbeat/nginx" in " ".join(map(str, cluster.sessions[NODE].commands))
-    assert "cleanup" in cluster.stack.calls
+    assert not any(call.startswith("cleanup") for call in cluster.stack.calls)  # it would hide other failures
+
+
+def test_the_failures_that_the_fault_caused_are_cleaned_up_on_its_node(cluster):
+    cluster.sessions[NODE].answer = lambda command: (0, "failed.77\n") if str(command).startswith("ls ") else 0
+    with ticking(cluster):
+        make_fault(FAILS[0], node=NODE, **FAILS[1]).heal(cluster)
+    assert f"cleanup {NODE}" in cluster.stack.calls
 
 
 @pytest.mark.parametrize(
@@ -93,7 +100,7 @@ def wrapped_agent(tmp_path, fault, topology=None):
     agent.chmod(0o755)
     program = tmp_path / "program"
     text = fault._wrapper_script("/x/nginx", topology or load_topology("web-iscsi"))
-    program.write_text(text.replace("/run/fenceline-agent-web/resource.d/original/", f"{tmp_path}/"))
+    program.write_text(text.replace("/resource.d/original/", "/").replace("/run/fenceline-agent-web", str(tmp_path)))
     program.chmod(0o755)
 
     # a fake sleep that prints its duration
@@ -120,8 +127,9 @@ def wrapped_agent(tmp_path, fault, topology=None):
 def test_only_the_chosen_action_and_service_fail(tmp_path, action):
     run = wrapped_agent(tmp_path, make_fault("agent-fails", node=NODE, service="web", action=action))
     other = {"start": "stop", "stop": "start"}[action]
+    assert run("fenceline") == (42, "") and not list(tmp_path.glob("failed.*"))
     assert run(action) == (1, "") and run(action, "web-daemon:0") == (1, "") and run(action, None) == (1, "")
-    assert run("fenceline") == (42, "")
+    assert list(tmp_path.glob("failed.*"))
     for other_action in (other, "monitor", "meta-data"):
         assert run(other_action) == (0, f"the real one: {other_action}")
     assert run(action, "mail-daemon") == (0, f"the real one: {action}")
@@ -139,7 +147,7 @@ def test_declared_and_user_configured_resources_fail_too(tmp_path):
 def test_slow_agent_eventually_runs_the_action(tmp_path):
     run = wrapped_agent(tmp_path, make_fault("agent-slow", node=NODE, service="web", seconds=90))
     assert run("stop") == (0, "slept 90\nthe real one: stop") and run("fenceline") == (42, "slept 90")
-    assert run("start") == (0, "the real one: start")
+    assert run("start") == (0, "the real one: start") and not list(tmp_path.glob("failed.*"))
 
 
 @pytest.mark.parametrize(("topology", "service"), [("web-iscsi", "mail"), ("haproxy-keepalived", "web")])

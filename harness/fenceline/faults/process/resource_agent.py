@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING, Annotated, Any, ClassVar
 
 from fenceline.core.errors import FaultError, FencelineError
 from fenceline.faults.base import fault
+from fenceline.faults.boot import wait_until_booted
 from fenceline.faults.claims import Claim, guest_claim
 from fenceline.faults.node import GuestFault
 from fenceline.faults.parameters import Choice, Seconds, Service
@@ -29,6 +30,8 @@ FAMILY = (
 )
 
 _ACTIONS, _CHECKS = ("start", "stop"), ("monitor", "probe")
+#: The wrapper leaves a file of this name if it fails an action, or is killed while it delays one.
+_FAILED = "failed"
 _COPY_FOLDER = "resource.d/original"  # as deep as in /usr/lib/ocf, because PAF finds its modules in ../../lib
 _WRAPPER_STATUS = 42  # exit status of the wrapper for "fenceline", a made-up action that tests the wrapper
 _TIMEOUT_STATUS = 124  # exit status of timeout(1) when the command takes too long
@@ -81,7 +84,7 @@ case ${{OCF_RESOURCE_INSTANCE:-{self.service}-daemon}} in
     action=$1  # a probe is a monitor that does not recur
     [ "$1-${{OCF_RESKEY_CRM_meta_interval:-0}}" != monitor-0 ] || action=probe
     case $action in
-    {self.action}) r=1; {self._effect()} ;;
+    {self.action}) r=1; f={self._folder}/{_FAILED}.$$; true 2>/dev/null >$f; {self._effect()}; rm -f $f ;;
     fenceline) r={_WRAPPER_STATUS}; {self._effect()}; exit {_WRAPPER_STATUS} ;;
     esac ;;
 esac
@@ -123,10 +126,13 @@ exec $copy "$@"
         return f"{''.join(unmounts)}rm -rf {self._folder}"
 
     def heal(self, cluster: ClusterHandle) -> None:
+        wait_until_booted(cluster, self.node)
+        has_failed = _FAILED in self._run(cluster, f"ls {self._folder} 2>/dev/null || true")
         super().heal(cluster)
-        if cluster.topology.stack.manages_resources:  # any other stack would only forget its moves and standbys
-            with contextlib.suppress(FencelineError):  # the cluster retries a failed resource only after a cleanup
-                cluster.stack.cleanup()
+        # The cluster retries a failed resource only after a cleanup, but a cleanup also hides what other faults did.
+        if has_failed and cluster.topology.stack.manages_resources:
+            with contextlib.suppress(FencelineError):
+                cluster.stack.cleanup(self.node)
 
     def _confirm_undone(self, cluster: ClusterHandle) -> dict[str, Any]:
         status, _ = self._probe(cluster)

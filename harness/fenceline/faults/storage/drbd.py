@@ -332,7 +332,7 @@ class DrbdDiskFailure(_ReplicaFault):
             if self.node not in configured_nodes(cluster, self.resource):
                 # DRBD failed to start there, and the cluster retries only after a cleanup.
                 with contextlib.suppress(FencelineError):
-                    cluster.stack.cleanup()
+                    cluster.stack.cleanup(self.node)
 
 
 @fault

@@ -393,12 +393,12 @@ class PacemakerStack(SessionStack):
         """Delete the cluster property ``name``."""
         self.command(["crm_attribute", "--type", "crm_config", "--name", name, "--delete"])
 
-    def cleanup(self) -> None:
-        """Clear the failed actions and fail counts, so that the next scenario sees only its own."""
+    def cleanup(self, node: str | None = None) -> None:
+        """Clear the failed actions and fail counts of ``node``, or of all nodes."""
         if self.topology.stack.runs_own_configuration:
             # A cleanup cancels a slow agent's first monitor, which the transition then records as failed.
             self._wait_until_idle(10)
-        self.command(["crm_resource", "--cleanup"])
+        self.command(["crm_resource", "--cleanup", *(["--node", node] if node else [])])
 
     def epoch(self) -> int:
         """Return the epoch of the CIB, which grows by one with each configuration change."""
