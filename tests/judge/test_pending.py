@@ -418,6 +418,20 @@ def test_a_hanging_stop_is_waited_for_although_the_service_answers():
     assert [len(pending_at(log, at)) for at in (4, 40, 46, 65)] == [0, 1, 1, 0]
 
 
+def test_a_run_has_not_settled_between_or_during_the_operations_of_a_failover():
+    log = base().good(0, 70, A)
+    log.add(5, DECISION_SOURCE, A, "operation.end", resource="web-vip", action="stop", on=A, result="ok", rc=0)
+    start = {"resource": "web-filesystem", "action": "start", "on": B}
+    log.add(6, DECISION_SOURCE, B, "operation.begin", **start)
+    log.add(12, DECISION_SOURCE, B, "operation.end", **start, result="ok", rc=0)
+    assert [len(pending_at(log, at)) for at in (4, 5.5, 10, 13, 14)] == [0, 1, 1, 1, 0]
+
+
+def test_packet_loss_is_watched_although_nothing_has_happened_yet():
+    log = add_fault(base().good(0, 70, A), 5, "packet-drop", lossy_links=APART)
+    assert [len(pending_at(log, at)) for at in (9, 19, 30)] == [1, 1, 0]
+
+
 def test_the_loss_of_a_real_server_gets_time_to_show():
     log = add_fault(Log(load_topology("lvs-keepalived")).ready(1), 5, "power-off", "www1", lost=["www1"])
     assert [len(pending_at(log, at)) for at in (6, 7)] == [1, 0]

@@ -69,6 +69,8 @@ _BUDGET_MARGIN_NS = SECOND // 2
 _RELAPSE_NS = 5 * SECOND
 #: The time from a guest's first instruction until its cluster stack runs. It is longer on a busy host.
 _BOOT_S = 20.0
+#: How long a fault is watched that loses or delays things. It does harm by chance, and at no fixed time.
+_CHANCE_S = 15.0
 #: How long a stop is waited for whose end was never logged.
 _LONGEST_STOP_NS = 300 * SECOND
 #: The events that may open or close a pending item, apart from successful replies to clients.
@@ -103,7 +105,7 @@ def pending_items(history: History, now_ns: int) -> list[PendingItem]:
     """Return what is pending at ``now_ns``, the end of ``history``. The list is empty if everything has settled."""
     finders = (
         *(_fence_loop, _unfenced_takeovers, _restarted_directors, _unanswered_services, _open_outages),
-        *(_remote_connections, _open_checks, _returning_members, _failbacks, _open_stops, _relapses),
+        *(_remote_connections, _open_checks, _returning_members, _failbacks, _open_operations, _relapses),
     )
     items = (_with_host_delay(history, item, now_ns) for find in finders for item in find(history))
     return [*unseen_effects(history, now_ns), *(item for item in items if item.due_ns > now_ns)]
@@ -179,6 +181,10 @@ def _unnoticed_faults(history: History) -> Iterator[PendingItem]:
         for ns, record in _injected_faults(history)
         if record.span.end_ns == record.scheduled_end_ns == FOREVER or record.begin.fault == COMMAND
     ]
+    for injected_ns, record in lasting:
+        if record.impact.lossy_links or record.impact.unstable_membership or record.impact.slower_for:
+            due_ns = injected_ns + to_ns(_CHANCE_S + topology.stack.detection_s)
+            yield PendingItem(f"{record.title}, which may yet do harm", due_ns)
     for (injected_ns, record), name, node in product(lasting, topology.services, topology.service_nodes):
         # A fault that is tolerated so far has its impact once it has lasted long enough.
         impact = record.begin.impact if record.begin.tolerated_s else record.impact
@@ -237,17 +243,22 @@ def _requested_fencings(history: History) -> Iterator[PendingItem]:
             yield PendingItem(f"the fencing of {node}", request.t_ns + to_ns(history.topology.fencing.timeout))
 
 
-def _open_stops(history: History) -> Iterator[PendingItem]:
-    """Yield the stops that have not ended, or have just failed: either may yet get a node fenced."""
+def _open_operations(history: History) -> Iterator[PendingItem]:
+    """Yield the operations that have not ended, or that another may follow. A failed stop may get a node fenced."""
     is_any_up = any(all(each.end_ns for each in incidents(history, name)) for name in history.topology.services)
     if history.topology.attached and not is_any_up:  # somebody's real service must not stay down for that long
         return
     operations = (event for event in history.decisions if event.kind.startswith("operation.") and event.on)
     for last in {(event.on, event.resource): event for event in operations}.values():
-        node, is_open = str(last.node), last.action == "stop" and not last.has_succeeded
-        if is_open and history.ran_throughout(node, Span(last.t_ns, history.log_end_ns)):
-            wait_ns = _fencing_visible_ns(history, node) if last.result else _LONGEST_STOP_NS
-            yield PendingItem(f"the stop of {last.resource} on {node}", last.t_ns + wait_ns, ended_by="operation.end")
+        if not history.ran_throughout(str(last.node), Span(last.t_ns, history.log_end_ns)):
+            continue
+        wait_ns = VISIBLE_AFTER_NS
+        if last.action == "stop" and not last.has_succeeded:
+            wait_ns = _fencing_visible_ns(history, str(last.node)) if last.result else _LONGEST_STOP_NS
+        elif last.action in ("start", "promote", "demote") and not last.result:
+            wait_ns = to_ns(history.topology.stack.action_timeout_s)
+        what = f"the {last.action} of {last.resource} on {last.node}"
+        yield PendingItem(what, last.t_ns + wait_ns, ended_by="operation.end")
 
 
 def _open_checks(history: History) -> Iterator[PendingItem]:
