@@ -157,7 +157,9 @@ def _expect_stopped(context: ScenarioContext, service: str, node: str | None, wi
 def rejoins(context: ScenarioContext, node: str, seconds: str) -> None:
     """Assert that a node is online again. The others still list one that failed or restarted a moment ago."""
     name = context.node(node)
-    Scenario(context).expect_state(lambda: _why_offline(context, name), f"{name} online again", within_s=float(seconds))
+    Scenario(context).expect_state(
+        lambda: _why_offline(context, name), f"{name} online again", within_s=float(seconds), is_recovery=True
+    )
 
 
 @then_now_or_within("all nodes are online")
@@ -167,7 +169,7 @@ def all_online(context: ScenarioContext, seconds: str | None = None) -> None:
         members = context.cluster.topology.cluster_nodes
         return next((f"{name}: {why}" for name in members if (why := _why_offline(context, name))), "")
 
-    Scenario(context).expect_state(problem, "all members online", within_s=optional_seconds(seconds))
+    Scenario(context).expect_state(problem, "all members online", within_s=optional_seconds(seconds), is_recovery=True)
 
 
 def _why_offline(context: ScenarioContext, node: str) -> str:

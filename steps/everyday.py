@@ -14,7 +14,7 @@ from fenceline.scenario.step_requirements import detects, needs
 def one_vip_owner(context: ScenarioContext, service: str | None = None, seconds: str | None = None) -> None:
     """Assert that one running node has all addresses of the service, and that no other powered node has any.
 
-    This is a state, like ``NODE has the VIP``: it holds once the cluster has reacted, or from the deadline on.
+    This is a state, like ``NODE has the VIP``: it must last until the cluster has settled.
     """
     Scenario(context).expect("holds", service=service, kind="address", within_s=optional_seconds(seconds))
 
@@ -82,4 +82,4 @@ def keeps_quorum(context: ScenarioContext, node: str | None = None) -> None:
 @detects(Harm.NO_RECOVERY)
 def is_healthy(context: ScenarioContext) -> None:
     """Like ``the cluster has recovered within``, once the cluster has reacted. A node that is still off fails it."""
-    Scenario(context).expect_state(lambda: "; ".join(context.cluster.problems()), "a healthy cluster")
+    Scenario(context).expect_state(lambda: "; ".join(context.cluster.problems()), "a healthy cluster", is_recovery=True)

@@ -157,5 +157,5 @@ class FakeStack:
         if not self.deaf:
             (self.maintained.add if on else self.maintained.discard)(node)
 
-    def cleanup(self, node: str | None = None) -> None:
-        self.calls.append(f"cleanup {node}" if node else "cleanup")
+    def cleanup(self, node: str | None = None, service: str | None = None) -> None:
+        self.calls.append(" ".join(filter(None, ("cleanup", node, service))))

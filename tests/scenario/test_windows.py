@@ -9,8 +9,10 @@ import pytest
 
 from fenceline import Scenario, events
 from fenceline.core.errors import CheckFailed, FaultError
+from fenceline.faults import FAULTS
 from fenceline.judge import History
 from fenceline.judge.expectations.decision import check_steps
+from fenceline.model.impact import Impact
 from fenceline.model.verdict import Verdict
 from fenceline.scenario.windows import Change
 
@@ -29,7 +31,7 @@ def run(context, steps: str) -> None:
             with context.windows.acting(change) if change else contextlib.nullcontext():
                 context.clock.sleep(1)
             if text.startswith("then"):
-                context.windows.note_expectation(text.removeprefix("then "), ends_phase=text == "then")
+                context.windows.note_expectation(text.removeprefix("then "), "" if text == "then" else None)
 
 
 @pytest.mark.parametrize(
@@ -97,7 +99,7 @@ def test_a_name_that_fits_several_steps_is_refused(context):
 def test_healing_nothing_starts_no_window(context):
     scenario = Scenario(context, lambda: None)
     scenario.step("When I put the standby into standby for 5 seconds")
-    context.windows.note_expectation("fails over", ends_phase=True)
+    context.windows.note_expectation("fails over", "")
     scenario.step("When all faults are healed")
     assert "into standby" in context.windows.current("relocates").since
 
@@ -204,3 +206,31 @@ def test_a_step_that_gave_up_too_early_leaves_the_run_undecided(context):
 def test_a_wrong_expectation_is_refused(context, predicate, arguments, message):
     with pytest.raises(FaultError, match=message):
         Scenario(context, lambda: None).expect(predicate, **arguments)
+
+
+def test_a_second_failure_after_a_rejoin_has_its_own_window(context):
+    for node in ("rs-01", "rs-02"):
+        context.cluster.quorum[node] = {"quorate": True, "members": ["rs-01", "rs-02"]}
+    run(context, "fault 1, then, heal 1")
+    Scenario(context).step("Then rs-01 rejoins the cluster within 60 seconds")
+    run(context, "wait, fault 2")
+    assert context.windows.current("fails over").since == "fault 2"
+
+
+def test_a_step_about_one_service_ends_no_phase_of_another(context):
+    run(context, "fault 1")
+    context.windows.note_expectation("stays: app", "app")
+    run(context, "fault 2")
+    assert context.windows.current("fails over: web", service="web").since == "fault 1"
+    assert context.windows.current("fails over: app", service="app").since == "fault 2"
+
+
+@pytest.mark.parametrize(("healed", "since"), [("harmless", "fault"), ("harmful", "heal")])
+def test_healing_a_harmless_fault_gives_a_state_no_more_time(context, monkeypatch, healed, since):
+    monkeypatch.setattr(FAULTS["standby"], "impact", lambda *_: Impact())
+    with context.steps.running("when", "fault"):
+        context.faults.inject("network-cut", node="rs-01", networks=("heartbeat",))
+        context.faults.inject("standby", node="rs-02")
+    with context.steps.running("when", "heal"):
+        context.faults.heal({"harmless": "standby", "harmful": "network-cut"}[healed])
+    assert context.windows.current("DRBD role", is_state=True).since == since

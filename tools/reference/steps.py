@@ -24,8 +24,8 @@ _INTRODUCTION = """\
 This page lists every step that a scenario can use, by topic. Words in capitals are [placeholders](#placeholders).
 [Faults](faults.md) describes what each fault does, and [Extend Fenceline](../how-to/extend.md) shows how to add a step.
 
-- **A window** starts at the first action since a `Then` step last expected the service to run, or the same thing as
-  now. Only the deadline of a state starts at a later healing. To name another step, add `, counted from "WORDS"`.
+- **A window** starts at the first action since a `Then` step last expected a running service, a recovery, or the same
+  thing. Only the deadline of a state starts at a later healing. To name another step, add `, counted from "WORDS"`.
   "Within N seconds" counts from there, and so do `nobody is fenced` and `was not interrupted`.
   [How a run is judged](../explanation/judging.md#expectations) has the details.
 - **A `When` step that describes a state**, such as `the replica is 10 blocks behind within 30 seconds`, does not cause
@@ -150,7 +150,7 @@ _TOPICS = {
     _CLUSTER: "",
     _STATE: "These steps look at the nodes after the cluster has reacted to the faults so far. Without a deadline they "
     "first wait for a failover, a failback and the end of timed faults. With one, the state must be reached in time, "
-    "and last while the cluster reacts, up to the deadline. `has the VIP` also requires that no other node has it. "
+    "and last until the cluster has settled. `has the VIP` also requires that no other node has it. "
     "A node that hangs still holds its VIP and mounts, and one that is off holds nothing. The cluster has quorum if "
     "a running member has. `keeps quorum` requires that one and the same node has not lost it since the preceding "
     "`When` steps.",

@@ -88,9 +88,9 @@ class Scenario:
     that had it at the start, except for "the node that serves now". `service` defaults to that of the test.
 
     Times are seconds on the cluster's clock. `within_s` counts from the first `inject`, `heal` or `run` since the test
-    last expected the service to run, or the same thing as now. For a state, it counts from a later `heal`. `run` alone
-    starts no new window, and `counting_from` names another call. Where `within_s` is `None`, a failover or a fencing
-    gets the service's budget, and a state is checked when the cluster has settled.
+    last expected a running service, a recovery, or the same thing. For a state, it counts from a later `heal`. `run`
+    alone starts no new window, and `counting_from` names another call. Where `within_s` is `None`, a failover or a
+    fencing gets the service's budget, and a state is checked when the cluster has settled.
     """
 
     def __init__(self, context: ScenarioContext, bring_up: Callable[[], None] | None = None) -> None:
@@ -315,7 +315,7 @@ class Scenario:
             return "it does not answer" if is_probed and not cluster.services.is_answering(service) else ""
 
         self._expect_samples(
-            "service", problem, f"{service} running on {wanted or 'one node'}", within_s, service=service
+            "recovery", problem, f"{service} running on {wanted or 'one node'}", within_s, service=service
         )
 
     @_step("then")
@@ -406,14 +406,21 @@ class Scenario:
 
     @_step("then")
     def expect_state(
-        self, problem: Callable[[], str], what: str, *, within_s: float | None = None, lasting: bool = True
+        self,
+        problem: Callable[[], str],
+        what: str,
+        *,
+        within_s: float | None = None,
+        lasting: bool = True,
+        is_recovery: bool = False,
     ) -> None:
         """Poll `problem`, which says what is wrong, until it returns "". `what` names the state in the report.
 
         A `lasting` state must still hold when the cluster has settled, because right after a fault every node still
-        reports its earlier state.
+        reports its earlier state. After one that `is_recovery`, the next action starts a new window.
         """
-        self._expect_samples("state" if lasting or within_s is None else "condition", problem, what, within_s)
+        kind = "recovery" if is_recovery else "state" if lasting or within_s is None else "condition"
+        self._expect_samples(kind, problem, what, within_s)
 
     def _expect_samples(self, kind: str, sampler: Sampler, what: str, within_s: float | None, **arguments: str) -> None:
         __tracebackhide__ = True

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import math
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from contextlib import AbstractContextManager, contextmanager, suppress
 from contextvars import ContextVar
 from typing import TYPE_CHECKING, Any
@@ -11,6 +11,7 @@ from typing import TYPE_CHECKING, Any
 from fenceline.core.errors import ClusterError, FaultError, Timeout
 from fenceline.faults import FAULTS, ActiveFault, duration_of, make_fault
 from fenceline.judge.timeline.intervals import to_ns
+from fenceline.model.impact import Impact
 from fenceline.scenario.windows import Change
 
 if TYPE_CHECKING:
@@ -114,11 +115,13 @@ class ScenarioFaults:
         if problems:
             raise ClusterError("could not be healed: " + "; ".join(problems))
 
-    def _healing(self, faults: Iterable[ActiveFault]) -> AbstractContextManager[None]:
-        """Note the block as an action. If all ``faults`` are over already, it starts no window."""
-        now_ns = self._context.clock.now_ns()
+    def _healing(self, faults: Sequence[ActiveFault]) -> AbstractContextManager[None]:
+        """Note the block as an action. It gives the cluster no more time if ``faults`` are over or harmless."""
+        cluster, now_ns = self._context.cluster, self._context.clock.now_ns()
+        harmful = {active.id for active in cluster.faults.active if active.fault.impact(cluster.topology) != Impact()}
+        change = Change.IDLE_HEAL if harmful and harmful.isdisjoint(active.id for active in faults) else Change.HEAL
         is_over = ((now_ns - active.begun_ns) / 1e9 > self._durations_s.get(active.id, math.inf) for active in faults)
-        return self._context.windows.acting(Change.COMMAND if all(is_over) else Change.HEAL)
+        return self._context.windows.acting(Change.COMMAND if all(is_over) else change)
 
     def wait_for_timed_faults(self) -> None:
         """Wait until the faults that have a duration have ended, if they have not yet.

@@ -57,7 +57,10 @@ class Watcher:
         self._context, self._log, self._clock = context, context.run.log, context.clock
         self._predicate, self._look = PREDICATES[predicate], look
         self._has_deadline = self._predicate.mode is Mode.EVENTUALLY and seconds is not None
-        self._subject = arguments.get("what", predicate)  # all samples have the same predicate
+        service = arguments.get("service", "")
+        # All samples have the same predicate.
+        self._subject = arguments.get("what", f"{predicate}: {service}")
+        self._phase = None if not self._predicate.ends_phase else "" if predicate == "recovered" else service
         is_state = self._predicate.watch is not Watch.NO_LONGER
         self._expectation = Expectation(
             id=next(context.expectation_ids),
@@ -68,7 +71,7 @@ class Watcher:
             seconds=seconds,
             begun_ns=self._clock.now_ns(),
             harm=self._predicate.harm,
-            **asdict(context.windows.current(self._subject, self._has_deadline, is_state)),
+            **asdict(context.windows.current(self._subject, self._has_deadline, is_state, service or context.service)),
         )
 
     def sampling(self, sampler: Sampler) -> Watcher:
@@ -106,7 +109,7 @@ class Watcher:
             return
         expectation, outcome = self._wait_for_deadline() if self._has_deadline else self._wait_out()
         self._log.add(expectation)
-        self._context.windows.note_expectation(self._subject, self._predicate.is_service_up)
+        self._context.windows.note_expectation(self._subject, self._phase)
         if outcome.verdict is Verdict.PASS:
             self._context.progress(outcome.message)
             return

@@ -1,8 +1,8 @@
 """Where the window of an expectation starts.
 
-It starts at the first action since a Then step last expected the service to run, or the same thing as now. Only a
-deadline for a state starts at a later healing. The scenario can name another step. Other Then steps, waits, commands
-alone, scheduled steps, the end of a timed fault and the cluster's behaviour have no part in this.
+It starts at the first action since a Then step last expected a running service, a recovery, or the same thing as now.
+Only a deadline for a state starts at a later healing. The scenario can name another step. Other Then steps, waits,
+commands alone, scheduled steps, the end of a timed fault and the cluster's behaviour have no part in this.
 """
 
 from __future__ import annotations
@@ -24,6 +24,7 @@ class Change(Enum):
 
     FAULT = auto()
     HEAL = auto()
+    IDLE_HEAL = auto()  # of a harmless fault, beside a harmful one that lasts
     COMMAND = auto()  # it may only have looked
 
 
@@ -105,7 +106,7 @@ class Windows:
             self._groups.append([])
 
     def start_phase(self, subject: str = "") -> None:
-        """Let the next fault or healing start a new window, for all expectations or those of one ``subject``."""
+        """Let the next fault or healing start a new window, for all expectations or those of a subject or service."""
         self.close_group()
         self._phases.append((len(self._groups) - 1, subject))
 
@@ -138,8 +139,10 @@ class Windows:
         finally:
             self._named = outer
 
-    def current(self, subject: str = "", has_deadline: bool = True, is_state: bool = False) -> Window:
-        """Return the window of an expectation about ``subject`` that is made now."""
+    def current(
+        self, subject: str = "", has_deadline: bool = True, is_state: bool = False, service: str = ""
+    ) -> Window:
+        """Return the window of an expectation about ``subject`` and ``service`` that is made now."""
         with_faults = [group for group in self._groups if _faults_and_heals(group)]
         # Without any fault or healing, the first command is the only cause that there can be.
         with_commands = [group for group in self._groups[self._first_when :] + self._groups if group]
@@ -158,23 +161,24 @@ class Windows:
         expected_ns, taken = self._expected_ns.get(subject), [action for each in self._groups for action in each]
         repeated = [action for action in taken if expected_ns is not None and action.start_ns >= expected_ns]
         earliest_ns = max(action.start_ns for action in (cause, *repeated[:1]))
-        first, *_ = phase = self._phase(group, subject)
-        heals = list(takewhile(lambda action: action.change is Change.HEAL, reversed(_faults_and_heals(phase))))
+        first, *_ = phase = self._phase(group, {"", subject, service})
+        relevant = [action for action in phase if action.change in (Change.FAULT, Change.HEAL)]
+        heals = list(takewhile(lambda action: action.change is Change.HEAL, reversed(relevant)))
         start = heals[-1] if heals and is_state and has_deadline else first
         later = self.last_action.text if self.last_action.text != start.text else ""
         return Window(start.text, start.start_ns, max(earliest_ns, start.start_ns), acted_ns, first.start_ns, later)
 
-    def _phase(self, group: list[Action], subject: str) -> list[Action]:
+    def _phase(self, group: list[Action], subjects: set[str]) -> list[Action]:
         """Return the actions from the start of the phase to the end of ``group``."""
         last = next((index for index, each in enumerate(self._groups) if each is group), 0)
-        begin = max(index for index, each in self._phases if index <= last and each in ("", subject))
+        begin = max(index for index, each in self._phases if index <= last and each in subjects)
         return list(chain(*self._groups[begin:last], group))
 
-    def note_expectation(self, subject: str, ends_phase: bool) -> None:
-        """Note that a step has just expected something about ``subject``."""
+    def note_expectation(self, subject: str, phase: str | None = None) -> None:
+        """Note that a step has just expected ``subject``. It ends the ``phase`` of a service, or with "" all."""
         self._expected_ns[subject] = self._log.clock.now_ns()
-        self.start_phase("" if ends_phase else subject)
+        self.start_phase(subject if phase is None else phase)
 
 
 def _faults_and_heals(actions: list[Action]) -> list[Action]:
-    return [action for action in actions if action.change in (Change.FAULT, Change.HEAL)]
+    return [action for action in actions if action.change not in (None, Change.COMMAND)]

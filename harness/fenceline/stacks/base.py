@@ -112,8 +112,8 @@ class Stack(Protocol):
     def standby(self, node: str, on: bool) -> None:
         """Put ``node`` into standby, or take it out."""
 
-    def cleanup(self, node: str | None = None) -> None:
-        """Clear the failures that are recorded for ``node``, or for all nodes."""
+    def cleanup(self, node: str | None = None, service: str | None = None) -> None:
+        """Clear the recorded failures: all, or only those on ``node`` and of ``service``."""
 
     def epoch(self) -> int | None:
         """Return the version counter of the cluster configuration, or None if the stack has none.

@@ -138,7 +138,7 @@ class ReplicatingStack(SessionStack):
         """Return whether the target of the last switchover is the primary."""
         return self._moved is not None and self.state().coordinator == self._moved
 
-    def cleanup(self, node: str | None = None) -> None:
+    def cleanup(self, node: str | None = None, service: str | None = None) -> None:
         """Do nothing: there is no record of failures."""
 
 

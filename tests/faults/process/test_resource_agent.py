@@ -58,7 +58,7 @@ def test_the_failures_that_the_fault_caused_are_cleaned_up_on_its_node(cluster):
     cluster.sessions[NODE].answer = lambda command: (0, "failed.77\n") if str(command).startswith("ls ") else 0
     with ticking(cluster):
         make_fault(FAILS[0], node=NODE, **FAILS[1]).heal(cluster)
-    assert f"cleanup {NODE}" in cluster.stack.calls
+    assert f"cleanup {NODE} web" in cluster.stack.calls
 
 
 @pytest.mark.parametrize(

@@ -132,7 +132,10 @@ exec $copy "$@"
         # The cluster retries a failed resource only after a cleanup, but a cleanup also hides what other faults did.
         if has_failed and cluster.topology.stack.manages_resources:
             with contextlib.suppress(FencelineError):
-                cluster.stack.cleanup(self.node)
+                # In a user's own configuration, the wrapper fails all resources that have this agent.
+                cluster.stack.cleanup(
+                    self.node, None if cluster.topology.stack.runs_own_configuration else self.service
+                )
 
     def _confirm_undone(self, cluster: ClusterHandle) -> dict[str, Any]:
         status, _ = self._probe(cluster)

@@ -36,6 +36,7 @@ from fenceline.model.event import (
     Request,
     is_baseline,
 )
+from fenceline.model.impact import Impact
 from fenceline.model.verdict import Harm, Outage
 
 #: Errors that start like this are timeouts, which count as a pause. All others are real errors.
@@ -158,7 +159,7 @@ def _owner_at(history: History, service: str, ns: int) -> str | None:
     return responder(history, reply) if reply else None
 
 
-@predicate("fails over", Mode.EVENTUALLY, harm=Harm.DOWNTIME, is_service_up=True)
+@predicate("fails over", Mode.EVENTUALLY, harm=Harm.DOWNTIME, ends_phase=True)
 def fails_over(history: History, window: Expectation, service: str, node: str | None = None) -> Observation:
     """Another node than before the actions, `node` if given, serves steadily."""
     old = _owner_at(history, service, window.earliest_ns)
@@ -174,7 +175,7 @@ def fails_over(history: History, window: Expectation, service: str, node: str | 
     )
 
 
-@predicate("relocates", Mode.EVENTUALLY, harm=Harm.DOWNTIME, needs=("failover {service}",), is_service_up=True)
+@predicate("relocates", Mode.EVENTUALLY, harm=Harm.DOWNTIME, needs=("failover {service}",), ends_phase=True)
 def relocates(history: History, window: Expectation, service: str, node: str) -> Observation:
     """`node` takes the service over. If it was serving, the service must leave it and come back."""
     what = f"{service} answered {'by way of' if history.topology.services[service].real_servers else 'by'} {node}"
@@ -189,7 +190,7 @@ def relocates(history: History, window: Expectation, service: str, node: str) ->
     return _takeover(history, window, what, service, since_ns, node.__eq__)
 
 
-@predicate("restarted in place", Mode.EVENTUALLY, harm=Harm.DOWNTIME, needs=("restart",), is_service_up=True)
+@predicate("restarted in place", Mode.EVENTUALLY, harm=Harm.DOWNTIME, needs=("restart",), ends_phase=True)
 def restarted_in_place(history: History, window: Expectation, service: str, node: str) -> Observation:
     """The application starts again on `node` and serves steadily, without a reboot or a move in between."""
     settings, what = history.topology.services[service], f"{service} restarted on {node}"
@@ -219,7 +220,7 @@ def _last_failure_ns(history: History, window: Expectation, service: str, *kinds
     return max([window.since_ns, *(each.sent_ns for each in requests if not each.ok and each.sent_ns < window.t_ns)])
 
 
-@predicate("answers", Mode.EVENTUALLY, Watch.EFFECTS, Harm.DOWNTIME, is_service_up=True)
+@predicate("answers", Mode.EVENTUALLY, Watch.EFFECTS, Harm.DOWNTIME, ends_phase=True)
 def answers(history: History, window: Expectation, service: str, node: str | None = None) -> Observation:
     """Any outage is over, and the service is answered by `node`, or else by a node that no fault has taken out."""
     topology, since_ns = history.topology, last_return_ns(history, window, service)
@@ -245,7 +246,7 @@ def answers(history: History, window: Expectation, service: str, node: str | Non
     return returned(what, first_ns(reply for reply in replies if reply.t_ns >= since_ns and is_wanted(reply)))
 
 
-@predicate("answers behind a router", Mode.EVENTUALLY, Watch.EFFECTS, Harm.UNANNOUNCED, is_service_up=True)
+@predicate("answers behind a router", Mode.EVENTUALLY, Watch.EFFECTS, Harm.UNANNOUNCED, ends_phase=True)
 def answers_routed(history: History, window: Expectation, service: str) -> Observation:
     """The client behind a router, which may have missed the move of the VIP, fails no more."""
     what, since_ns = f"{service} answering a client behind a router", _last_failure_ns(history, window, service, ROUTED)
@@ -254,7 +255,7 @@ def answers_routed(history: History, window: Expectation, service: str) -> Obser
     return returned(what, first_ns(good_replies(history, service, since_ns, ROUTED)))
 
 
-@predicate("answers every client", Mode.EVENTUALLY, Watch.EFFECTS, Harm.DOWNTIME, is_service_up=True)
+@predicate("answers every client", Mode.EVENTUALLY, Watch.EFFECTS, Harm.DOWNTIME, ends_phase=True)
 def answers_every_client(history: History, window: Expectation, service: str) -> Observation:
     """Any outage is over, and no probe fails any more, not even behind a router."""
     seen = answers(history, window, service)
@@ -329,7 +330,8 @@ def _failback_end_ns(history: History, window: Expectation, service: str) -> int
     No step waits for a failure-timeout. The final cleanup has the same effect, so it counts if nothing else is done.
     """
     later, recovery = Span(window.t_ns), first(history.of(Recovery))
-    is_lasting = (not each.begin.once and each.span.end_ns > window.t_ns for each in fault_records(history))
+    harmful = (each for each in fault_records(history) if each.impact != Impact() and not each.begin.once)
+    is_lasting = (each.span.end_ns > window.t_ns for each in harmful)
     is_left_alone = recovery and not (recovery.switched_on or history.of(FaultBegin, during=later) or any(is_lasting))
     expires = history.topology.stack.clears_failures(history.topology, service)
     return history.log_end_ns if window.seconds is None and is_left_alone and expires else window.t_ns
@@ -345,7 +347,7 @@ def does_not_fail_over(history: History, window: Expectation, service: str) -> O
     return Observation(what, *min(signs)) if signs else Observation(what)
 
 
-@predicate("stays", Mode.ALWAYS, Watch.REST, Harm.INTERRUPTION, is_service_up=True)
+@predicate("stays", Mode.ALWAYS, Watch.REST, Harm.INTERRUPTION, ends_phase=True)
 def stays(history: History, window: Expectation, service: str, node: str) -> Observation:
     """No other machine than `node` answers, once it has the service. A director answers through its real servers."""
     before = _last_reply(history, service, window.since_ns)
@@ -361,7 +363,7 @@ def stays(history: History, window: Expectation, service: str, node: str) -> Obs
     return Observation(what, *min(problems)) if problems else Observation(what)
 
 
-@predicate("uninterrupted", Mode.ALWAYS, Watch.REST, Harm.INTERRUPTION, is_service_up=True)
+@predicate("uninterrupted", Mode.ALWAYS, Watch.REST, Harm.INTERRUPTION, ends_phase=True)
 def uninterrupted(history: History, window: Expectation, service: str) -> Observation:
     """The service is not stopped, restarted, moved or stalled."""
     seen = Observation(f"{service} not interrupted")
@@ -404,7 +406,7 @@ def _interruptions(history: History, window: Expectation, service: str) -> Itera
             yield Span(event.t_ns, event.t_ns), detail
 
 
-@predicate("downtime at most", Mode.ALWAYS, Watch.REST, Harm.DOWNTIME, is_service_up=True)
+@predicate("downtime at most", Mode.ALWAYS, Watch.REST, Harm.DOWNTIME, ends_phase=True)
 def downtime_at_most(history: History, window: Expectation, service: str, limit_s: float) -> Observation:
     """No incident has a longer failover time, in the whole run unless the step names its start.
 

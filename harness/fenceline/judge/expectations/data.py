@@ -32,7 +32,7 @@ _RECORDS = ("records {service}",)
 # -- acknowledged writes --
 
 
-@predicate("acknowledges", Mode.EVENTUALLY, Watch.EFFECTS, Harm.DOWNTIME, _RECORDS, is_service_up=True)
+@predicate("acknowledges", Mode.EVENTUALLY, Watch.EFFECTS, Harm.DOWNTIME, _RECORDS, ends_phase=True)
 def acknowledges(history: History, window: Expectation, service: str, count: int) -> Observation:
     """The service acknowledges `count` records after the last fault, and after any outage."""
     since_ns = max(last_return_ns(history, window, service), injected_ns(history, window))
@@ -52,7 +52,7 @@ def _register_writes(history: History, service: str) -> Iterator[RegisterResult]
     return (write for write in history.of(RegisterResult) if is_write(write) and write.node)
 
 
-@predicate("promoted", Mode.EVENTUALLY, harm=Harm.DOWNTIME, needs=("replicas",), is_service_up=True)
+@predicate("promoted", Mode.EVENTUALLY, harm=Harm.DOWNTIME, needs=("replicas",), ends_phase=True)
 def promoted(history: History, window: Expectation, service: str, node: str | None = None) -> Observation:
     """Another node than before the actions, `node` if given, takes writes through the VIP."""
     writes = list(_register_writes(history, service))
@@ -67,7 +67,7 @@ def promoted(history: History, window: Expectation, service: str, node: str | No
     return Observation.of_first(what, (write for write in later if node in (None, write.node)))
 
 
-@predicate("follows", Mode.EVENTUALLY, Watch.EFFECTS, Harm.NO_RECOVERY, ("replicas",))
+@predicate("follows", Mode.EVENTUALLY, Watch.EFFECTS, Harm.NO_RECOVERY, ("replicas",), ends_phase=True)
 def follows(history: History, window: Expectation, service: str, node: str) -> Observation:
     """A client of `node` reads a value that the present primary has taken since the last outage."""
     writes = list(_register_writes(history, service))
@@ -131,7 +131,7 @@ def rpo_at_most(history: History, window: Expectation, service: str, limit_s: fl
 # -- cluster file systems --
 
 
-@predicate("written again", Mode.EVENTUALLY, harm=Harm.DOWNTIME, is_service_up=True)
+@predicate("written again", Mode.EVENTUALLY, harm=Harm.DOWNTIME, ends_phase=True)
 def written_again(history: History, window: Expectation, service: str, node: str) -> Observation:
     """`node` acknowledges a record after its lock manager has noticed the loss of another node."""
     what = f"{service} written through {node}"

@@ -66,10 +66,11 @@ def _earlier_downtime(history: History, expectation: Expectation) -> IntervalSet
     """
     is_declared = any(each.invariant == "failover budget" for each in history.of(Declaration))
     is_after_healing = expectation.phase_ns is not None and expectation.phase_ns < expectation.since_ns
-    if is_declared or not (is_after_healing and PREDICATES[expectation.predicate].is_service_up):
+    service = PREDICATES[expectation.predicate].ends_phase and expectation.arguments.get("service")
+    if is_declared or not (is_after_healing and service):
         return IntervalSet()
     before = Span(expectation.phase_ns or 0, expectation.since_ns)
-    so_far = incidents(history, expectation.arguments["service"])
+    so_far = incidents(history, service)
     return IntervalSet(span for incident in so_far for span in counted_downtime(history, incident).spans) & [before]
 
 

@@ -201,7 +201,7 @@ def _holding(
     return _lasting(history, window, f"the {noun} of {service} {whom}", problem)
 
 
-@predicate("holds", Mode.EVENTUALLY, Watch.REST, is_service_up=True)
+@predicate("holds", Mode.EVENTUALLY, Watch.REST, ends_phase=True)
 def holds(
     history: History, window: Expectation, service: str, kind: str, node: str | None = None, exclusive: bool = True
 ) -> Observation:
@@ -281,7 +281,7 @@ def drbd_role(history: History, window: Expectation, node: str, drbd: str, role:
     return _lasting(history, window, f"{node} {role} of {drbd}", problem)
 
 
-@predicate("replicas in sync", Mode.EVENTUALLY, Watch.REST, Harm.NO_RECOVERY, _DRBD)
+@predicate("replicas in sync", Mode.EVENTUALLY, Watch.REST, Harm.NO_RECOVERY, _DRBD, ends_phase=True)
 def replicas_in_sync(history: History, window: Expectation, drbd: str) -> Observation:
     """Both replicas report that they are connected and up to date. Their blocks are not compared."""
 

@@ -62,7 +62,7 @@ class Predicate:
         harm: What it means if the expectation is not met.
         needs: The capabilities that the topology must offer. They may quote an argument, as in "records {service}".
         reads_back: The clients' records must be read before the window closes.
-        is_service_up: It says that the service runs, so it ends a phase: see ``fenceline.scenario.windows``.
+        ends_phase: It says that the service runs or the cluster has recovered: see ``fenceline.scenario.windows``.
     """
 
     observe: Callable[..., Observation]
@@ -71,7 +71,7 @@ class Predicate:
     harm: Harm | None
     needs: tuple[str, ...]
     reads_back: bool
-    is_service_up: bool
+    ends_phase: bool
 
 
 #: All predicates, by the name that logs quote.
@@ -86,12 +86,12 @@ def predicate(
     harm: Harm | None = None,
     needs: tuple[str, ...] = (),
     reads_back: bool = False,
-    is_service_up: bool = False,
+    ends_phase: bool = False,
 ) -> Callable[[F], F]:
     """Return a decorator that registers a function as the predicate ``name``, with the attributes of ``Predicate``."""
 
     def register(observe: F) -> F:
-        PREDICATES[name] = Predicate(observe, mode, watch, harm, needs, reads_back, is_service_up)
+        PREDICATES[name] = Predicate(observe, mode, watch, harm, needs, reads_back, ends_phase)
         return observe
 
     return register

@@ -21,9 +21,9 @@ def sampled_state(history: History, window: Expectation, what: str) -> Observati
     return _lasting(window, what, [sample for sample in history.of(Sample) if sample.expectation == window.id])
 
 
-@predicate("sampled service", Mode.EVENTUALLY, Watch.REST, is_service_up=True)
-def sampled_service(history: History, window: Expectation, what: str, service: str) -> Observation:
-    """Like "sampled state", for samples that show that `service` runs."""
+@predicate("sampled recovery", Mode.EVENTUALLY, Watch.REST, ends_phase=True)
+def sampled_recovery(history: History, window: Expectation, what: str, service: str | None = None) -> Observation:
+    """Like "sampled state", for samples that show that `service` runs, or else that the cluster has recovered."""
     return sampled_state(history, window, what)
 
 
@@ -35,7 +35,7 @@ def sampled_condition(history: History, window: Expectation, what: str) -> Obser
     return _lasting(window, what, samples[:count])
 
 
-@predicate("recovered", Mode.EVENTUALLY, Watch.EFFECTS, Harm.NO_RECOVERY, is_service_up=True)
+@predicate("recovered", Mode.EVENTUALLY, Watch.EFFECTS, Harm.NO_RECOVERY, ends_phase=True)
 def recovered(history: History, window: Expectation, service: str) -> Observation:
     """All members are online, and all services run and answer. ``service`` is that of the scenario."""
     checks = history.of(HealthCheck, during=Span(window.begun_ns, window.t_ns))

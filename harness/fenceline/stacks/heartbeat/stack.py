@@ -113,7 +113,7 @@ class HeartbeatStack(SessionStack):
             if config.auto_failback(self.topology):
                 self.command([f"{_TOOLS}/hb_takeover", "local"], node=node)
 
-    def cleanup(self, node: str | None = None) -> None:
+    def cleanup(self, node: str | None = None, service: str | None = None) -> None:
         """Forget moves and standbys. Heartbeat itself keeps no record of failures."""
         self._moved.clear()
         self._on_standby.clear()

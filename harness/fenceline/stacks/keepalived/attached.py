@@ -76,7 +76,7 @@ class AttachedKeepalived(SessionStack):
             raise ClusterError(f"the command that starts {daemon} is unknown")
         self._sessions[node].run(script, within=60)
 
-    def cleanup(self, node: str | None = None) -> None:
+    def cleanup(self, node: str | None = None, service: str | None = None) -> None:
         """Do nothing: keepalived keeps no record of failures."""
 
     def read_configuration(self) -> list[str]:

@@ -165,5 +165,5 @@ class KeepalivedStack(SessionStack):
                 pid = f"$(cat {config.RUN_DIRECTORY}/{daemon}-{name}.pid)"
                 self._sessions[node].run(f"[ -d /proc/{pid} ] || {_proxy_command(name)}", within=60)
 
-    def cleanup(self, node: str | None = None) -> None:
+    def cleanup(self, node: str | None = None, service: str | None = None) -> None:
         """Do nothing: keepalived keeps no record of failures."""

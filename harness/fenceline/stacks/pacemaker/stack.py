@@ -393,12 +393,14 @@ class PacemakerStack(SessionStack):
         """Delete the cluster property ``name``."""
         self.command(["crm_attribute", "--type", "crm_config", "--name", name, "--delete"])
 
-    def cleanup(self, node: str | None = None) -> None:
-        """Clear the failed actions and fail counts of ``node``, or of all nodes."""
+    def cleanup(self, node: str | None = None, service: str | None = None) -> None:
+        """Clear the failed actions and fail counts: all, or only those on ``node`` and of ``service``."""
         if self.topology.stack.runs_own_configuration:
             # A cleanup cancels a slow agent's first monitor, which the transition then records as failed.
             self._wait_until_idle(10)
-        self.command(["crm_resource", "--cleanup", *(["--node", node] if node else [])])
+        on_node = ["--node", self._member_name(node)] if node else []
+        of_service = ["--resource", self._id(service)] if service else []
+        self.command(["crm_resource", "--cleanup", *on_node, *of_service])
 
     def epoch(self) -> int:
         """Return the epoch of the CIB, which grows by one with each configuration change."""
