@@ -170,7 +170,7 @@ def test_disk_failure_is_confirmed_and_healed(cluster):
 def test_replacing_the_disk_cleans_up_the_failed_resource(cluster, monkeypatch, role, cleanups):
     """If the disk fails while its node boots, the start fails, and the cluster retries only after a cleanup."""
     calls = []
-    monkeypatch.setattr(cluster.stack, "cleanup", lambda: calls.append("cleanup"))
+    monkeypatch.setattr(cluster.stack, "cleanup", calls.append)
     cluster.drbd[SECOND]["role"] = role
     fault("drbd-disk-failure").heal(cluster)
     assert len(calls) == cleanups
