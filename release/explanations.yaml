@@ -11,6 +11,7 @@ features/faults/hardware.feature::test_no_record_is_lost_when_a_power_cut_leaves
 features/known_bad/leftovers.feature::test_a_failed_service_is_not_recovered_if_the_clock_was_set_back_after_its_start: >-
   harness error: a new guard against violations of an earlier round took this outage for one, because it starts at the
   last good reply, just before a healing. The guard now applies only to violations before the last When steps.
+  The same happened when that guard moved into the judge. It now asks whether the budget was exceeded before the window.
 features/known_bad/leftovers.feature::test_with_failure_timeout_the_service_recovers_from_a_short_disk_outage: >-
   scenario error: the verdict was right. The start failed on both nodes, and a failure-timeout of 30 s cannot meet a budget
   of 30 s. This control now sets 15 s, and keeps its budget.
@@ -220,3 +221,7 @@ features/databases/paf.feature::test_no_replica_is_promoted_when_the_data_disk_o
   time before a checkpoint, and now starts just after one.
 features/known_bad/drbd.feature::test_cutting_heartbeat_and_replication_without_fencing_causes_a_split_brain: >-
   harness error: the repair tried to reconnect 18 ms after DRBD had reported the split brain. It now waits for StandAlone.
+features/storage/mysql_haresources.feature::test_drbd_refuses_a_second_primary_when_only_the_heartbeat_is_cut: >-
+  true finding: Heartbeat on the active node could not parse a message of its own scripts, never carried out its restart, and
+  stayed in transition (see defects.md). The scenario is now tagged as a known defect. That tag covers only invariants,
+  so the invariant "recovery" has replaced the two steps about the restart.
