@@ -10,7 +10,8 @@ import pytest
 from fenceline.core.errors import ClusterError, FaultError
 from fenceline.model.event import Event
 from fenceline.scenario.anchors import anchor_predicate
-from fenceline.scenario.sweep_step import SweepRange, arm_sweep, is_swept
+from fenceline.scenario.injection_points import SweepRange
+from fenceline.scenario.sweep_step import arm_sweep, is_swept
 from tests.plugin_helpers import CONFTEST, session
 
 S = 10**9

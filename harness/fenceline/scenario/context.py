@@ -22,12 +22,12 @@ from fenceline.provision.on_demand import provisioned
 from fenceline.scenario.anchors import Anchors
 from fenceline.scenario.ending import heal_and_recover, reason_to_skip_recovery, settle
 from fenceline.scenario.faults import ScenarioFaults
+from fenceline.scenario.injection_points import SweepRange
 from fenceline.scenario.names import SECOND_TOPOLOGY
 from fenceline.scenario.pool import ClusterPool
 from fenceline.scenario.roles import THE_DC, assign_roles, resolve_node
 from fenceline.scenario.run import Run
 from fenceline.scenario.step_log import UNDECIDED_ERRORS, StepLog, is_failed_check
-from fenceline.scenario.sweep_step import SweepRange
 from fenceline.scenario.windows import Windows
 from fenceline.stacks.state import ClusterState
 
@@ -66,7 +66,7 @@ class ScenarioContext:
         self.given: tuple[str, dict[str, Any] | None] = "", None
         self.windows = Windows(run.log)
         self.expectation_ids = itertools.count(1)
-        self.steps = StepLog(self)
+        self.steps = StepLog(run, self.windows, self.progress, self.record_error)
         self.faults = ScenarioFaults(self)
         self.anchors = Anchors(run.log, self.node)
         self.sweep_range: SweepRange | None = None  # the range of a sweep step, if the scenario has one

@@ -6,16 +6,14 @@ import math
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import AbstractContextManager, contextmanager, suppress
 from contextvars import ContextVar
-from typing import TYPE_CHECKING, Any
+from typing import Any, Protocol
 
+from fenceline.cluster.cluster import Cluster
 from fenceline.core.errors import ClusterError, FaultError, Timeout
 from fenceline.faults import FAULTS, ActiveFault, duration_of, make_fault
 from fenceline.judge.timeline.intervals import to_ns
 from fenceline.model.impact import Impact
-from fenceline.scenario.windows import Change
-
-if TYPE_CHECKING:
-    from fenceline.scenario.context import ScenarioContext
+from fenceline.scenario.windows import Change, Windows
 
 _NEXT_RECORD_S = 1.0
 #: Seconds by which the confirmation of a fault may outlast its duration.
@@ -24,10 +22,21 @@ _MAX_OVERRUN_S = 1.0
 _LASTING: ContextVar[tuple[float, list[ActiveFault]] | None] = ContextVar("lasting", default=None)
 
 
+class _Scenario(Protocol):
+    """What the faults need of the scenario's context, which owns them."""
+
+    windows: Windows
+
+    @property
+    def cluster(self) -> Cluster: ...
+
+    def precondition_error(self, what: str, reason: str) -> FaultError: ...
+
+
 class ScenarioFaults:
     """The faults of a scenario."""
 
-    def __init__(self, context: ScenarioContext) -> None:
+    def __init__(self, context: _Scenario) -> None:
         self._context = context
         self._durations_s: dict[int, float] = {}  # by the fault's id; healed faults remain
 
@@ -62,7 +71,7 @@ class ScenarioFaults:
             yield
         finally:
             _LASTING.reset(token)
-        now_ns = self._context.clock.now_ns()
+        now_ns = self._context.cluster.clock.now_ns()
         elapsed_s = max(((now_ns - active.begun_ns) / 1e9 for active in injected), default=0.0)
         self.end_timed(injected)
         if elapsed_s > seconds + _MAX_OVERRUN_S:
@@ -117,7 +126,8 @@ class ScenarioFaults:
 
     def _healing(self, faults: Sequence[ActiveFault]) -> AbstractContextManager[None]:
         """Note the block as an action. It gives the cluster no more time if ``faults`` are over or harmless."""
-        cluster, now_ns = self._context.cluster, self._context.clock.now_ns()
+        cluster = self._context.cluster
+        now_ns = cluster.clock.now_ns()
         harmful = {active.id for active in cluster.faults.active if active.fault.impact(cluster.topology) != Impact()}
         change = Change.IDLE_HEAL if harmful and harmful.isdisjoint(active.id for active in faults) else Change.HEAL
         is_over = ((now_ns - active.begun_ns) / 1e9 > self._durations_s.get(active.id, math.inf) for active in faults)

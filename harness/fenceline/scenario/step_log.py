@@ -6,10 +6,9 @@ import contextlib
 import sysconfig
 import traceback
 import unittest
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from pathlib import Path
 from types import FrameType
-from typing import TYPE_CHECKING
 
 import pytest
 
@@ -17,9 +16,8 @@ from fenceline.core.errors import CheckFailed, ClusterSilent, FaultError, Undeci
 from fenceline.core.masking import mask_error
 from fenceline.model.event import Step
 from fenceline.model.verdict import Harm
-
-if TYPE_CHECKING:
-    from fenceline.scenario.context import ScenarioContext
+from fenceline.scenario.run import Run
+from fenceline.scenario.windows import Windows
 
 #: pytest exits with status 0 after a test that raised one of these.
 SKIPS = pytest.skip.Exception, pytest.xfail.Exception, unittest.SkipTest
@@ -79,10 +77,15 @@ def _status(error: BaseException | None) -> str:
 
 
 class StepLog:
-    """The steps of the scenario with this ``context``. ``is_running`` is true during one, and ``text`` names it."""
+    """The steps of a ``run``. ``is_running`` is true during one, and ``text`` names it.
 
-    def __init__(self, context: ScenarioContext) -> None:
-        self._context = context
+    ``progress`` shows a step's text, and ``record_error`` tells the judge of an error that the test may catch.
+    """
+
+    def __init__(
+        self, run: Run, windows: Windows, progress: Callable[[str], None], record_error: Callable[[BaseException], None]
+    ) -> None:
+        self._run, self._windows, self._progress, self._record_error = run, windows, progress, record_error
         self._recorded: BaseException | None = None
         self._inner_errors: list[BaseException] = []
         self.is_running, self.text = False, ""
@@ -93,15 +96,15 @@ class StepLog:
         """Record the start of a step of ``kind``: given, when, then, or "" for that of the step before."""
         self._record(Step(text=text, status="begin"))
         self.is_running, self.text = True, text
-        self._context.windows.begin_step(kind, text)
-        self._context.progress(text)
+        self._windows.begin_step(kind, text)
+        self._progress(text)
 
     def end(self, text: str, error: BaseException | None = None, harm: Harm | None = None) -> None:
         """Record the end of a step, which may have raised ``error``. ``harm`` is what its failure means."""
         self.is_running, self._recorded = False, error
-        self._context.windows.end_step()
+        self._windows.end_step()
         if error:  # pytest and Allure will print it too
-            mask_error(error, self._context.run.log.mask)
+            mask_error(error, self._run.log.mask)
         # pytest appends the values of the failed expression to the message of an assert statement.
         message = error and (str(error).partition("\nassert ")[0] or type(error).__name__)
         expectation = error.expectation if isinstance(error, NotMet | NotDecided) else None
@@ -109,7 +112,7 @@ class StepLog:
         self._record(Step(text=text, status=_status(error), error=message or None, harm=harm, expectation=expectation))
         inner_errors, self._inner_errors = self._inner_errors, []
         for caught in (inner for inner in inner_errors if inner is not error):
-            self._context.record_error(caught)
+            self._record_error(caught)
 
     @contextlib.contextmanager
     def within_step(self) -> Iterator[None]:
@@ -137,7 +140,7 @@ class StepLog:
             yield
         except (Exception, pytest.fail.Exception, pytest.skip.Exception) as error:
             self.end(text, error, harm)
-            self._context.record_error(error)  # now, because the test may catch it
+            self._record_error(error)  # now, because the test may catch it
             raise
         except KeyboardInterrupt as interrupt:
             self.interrupt = interrupt
@@ -153,6 +156,5 @@ class StepLog:
         self.end(text or "the test", error)
 
     def _record(self, step: Step) -> None:
-        run = self._context.run
-        if run.topology is not None:  # until the run begins, the log is that of an earlier run or of a template
-            run.log.add(step)
+        if self._run.topology is not None:  # until the run begins, the log is that of an earlier run or of a template
+            self._run.log.add(step)

@@ -8,55 +8,13 @@ performs the inner step just after it. This needs virtual time.
 from __future__ import annotations
 
 import re
-from collections.abc import Callable, Sequence
-from dataclasses import dataclass
-from typing import TYPE_CHECKING, Any
+from collections.abc import Callable
+from typing import Any
 
-from fenceline.core.errors import ClusterError, FaultError
-from fenceline.model.event import Event
-from fenceline.scenario.anchors import Predicate, anchor_predicate
-from fenceline.scenario.injection_points import ACTION_DELAY_S, points_between, sample_evenly
-
-if TYPE_CHECKING:
-    from fenceline.scenario.context import ScenarioContext
-
-
-@dataclass(frozen=True)
-class SweepRange:
-    """The range of a sweep.
-
-    Attributes:
-        first: Matches the event that starts the range, at or after ``since_ns``.
-        last: Matches the event that ends the range.
-        texts: The step's texts for these two events.
-        max_points: The largest number of points to run, or 0 for all.
-    """
-
-    first: Predicate
-    last: Predicate
-    texts: tuple[str, str]
-    since_ns: int
-    max_points: int
-
-    def points(self, events: Sequence[Event]) -> list[int]:
-        """Return the times, in nanoseconds, of the injection points of this range in ``events``.
-
-        Raises:
-            FaultError: If one of the two events did not occur, or there is no point between them.
-        """
-        start = self._first(events, self.first, self.since_ns, self.texts[0])
-        stop = self._first(events, self.last, start, self.texts[1])
-        times = [event.t_ns for _, event in points_between(events, start, stop)]
-        if not times:
-            raise FaultError(f"nothing happened between the events {' and '.join(map(repr, self.texts))}")
-        return sample_evenly(times, self.max_points)
-
-    @staticmethod
-    def _first(events: Sequence[Event], predicate: Predicate, since_ns: int, text: str) -> int:
-        for event in events:
-            if event.t_ns >= since_ns and predicate(event):
-                return event.t_ns
-        raise FaultError(f"the event {text!r} did not occur in the scenario")
+from fenceline.core.errors import ClusterError
+from fenceline.scenario.anchors import anchor_predicate
+from fenceline.scenario.context import ScenarioContext
+from fenceline.scenario.injection_points import ACTION_DELAY_S, SweepRange
 
 
 def is_swept(text: str) -> bool:
