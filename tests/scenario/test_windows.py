@@ -221,8 +221,8 @@ def test_a_step_about_one_service_ends_no_phase_of_another(context):
     run(context, "fault 1")
     context.windows.note_expectation("stays: app", "app")
     run(context, "fault 2")
-    assert context.windows.current("fails over: web", service="web").since == "fault 1"
-    assert context.windows.current("fails over: app", service="app").since == "fault 2"
+    assert context.windows.current("fails over: web", phases=["web"]).since == "fault 1"
+    assert context.windows.current("fails over: app", phases=["app"]).since == "fault 2"
 
 
 @pytest.mark.parametrize(("healed", "since"), [("harmless", "fault"), ("harmful", "heal")])
@@ -234,11 +234,3 @@ def test_healing_a_harmless_fault_gives_a_state_no_more_time(context, monkeypatc
     with context.steps.running("when", "heal"):
         context.faults.heal({"harmless": "standby", "harmful": "network-cut"}[healed])
     assert context.windows.current("DRBD role", is_state=True).since == since
-
-
-@pytest.mark.xfail(strict=True, reason="a step about the service ends the phase although a fencing is still due")
-def test_stays_on_and_a_healing_give_a_fencing_no_more_time(context):
-    run(context, "fault 1")
-    context.windows.note_expectation("stays: web", "web")
-    run(context, "heal 1")
-    assert context.windows.current("fenced: ", service="web").since == "fault 1"

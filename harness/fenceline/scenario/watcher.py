@@ -60,7 +60,10 @@ class Watcher:
         service = arguments.get("service", "")
         # All samples have the same predicate.
         self._subject = arguments.get("what", f"{predicate}: {service}")
-        self._phase = None if not self._predicate.ends_phase else "" if predicate == "recovered" else service
+        # That a service has not reacted says nothing about the cluster's other reactions, such as a fencing.
+        phases = service or context.service, f"{service} undisturbed"
+        phase = "" if predicate == "recovered" else service if self._predicate.mode is Mode.EVENTUALLY else phases[1]
+        self._phase = phase if self._predicate.ends_phase else None
         is_state = self._predicate.watch is not Watch.NO_LONGER
         self._expectation = Expectation(
             id=next(context.expectation_ids),
@@ -71,7 +74,7 @@ class Watcher:
             seconds=seconds,
             begun_ns=self._clock.now_ns(),
             harm=self._predicate.harm,
-            **asdict(context.windows.current(self._subject, self._has_deadline, is_state, service or context.service)),
+            **asdict(context.windows.current(self._subject, self._has_deadline, is_state, phases)),
         )
 
     def sampling(self, sampler: Sampler) -> Watcher:

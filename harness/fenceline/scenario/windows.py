@@ -9,7 +9,7 @@ from __future__ import annotations
 
 import contextlib
 import re
-from collections.abc import Iterator
+from collections.abc import Collection, Iterator
 from dataclasses import dataclass
 from enum import Enum, auto
 from itertools import chain, takewhile
@@ -140,9 +140,9 @@ class Windows:
             self._named = outer
 
     def current(
-        self, subject: str = "", has_deadline: bool = True, is_state: bool = False, service: str = ""
+        self, subject: str = "", has_deadline: bool = True, is_state: bool = False, phases: Collection[str] = ()
     ) -> Window:
-        """Return the window of an expectation about ``subject`` and ``service`` that is made now."""
+        """Return the window of an expectation about ``subject`` that is made now, and is part of these ``phases``."""
         with_faults = [group for group in self._groups if _faults_and_heals(group)]
         # Without any fault or healing, the first command is the only cause that there can be.
         with_commands = [group for group in self._groups[self._first_when :] + self._groups if group]
@@ -161,7 +161,7 @@ class Windows:
         expected_ns, taken = self._expected_ns.get(subject), [action for each in self._groups for action in each]
         repeated = [action for action in taken if expected_ns is not None and action.start_ns >= expected_ns]
         earliest_ns = max(action.start_ns for action in (cause, *repeated[:1]))
-        first, *_ = phase = self._phase(group, {"", subject, service})
+        first, *_ = phase = self._phase(group, {"", subject, *phases})
         relevant = [action for action in phase if action.change in (Change.FAULT, Change.HEAL)]
         heals = list(takewhile(lambda action: action.change is Change.HEAL, reversed(relevant)))
         start = heals[-1] if heals and is_state and has_deadline else first
