@@ -3,10 +3,11 @@
     python -m benchmarks.fault_pairs [--count N] [--again]
 
 The pairs are drawn with a fixed seed, and run as chaos episodes in virtual time. In a third of them, the healing of
-one fault concerns a unit that the other one claims, and in another third the power or a cable. Each result is appended
+one fault concerns a unit that the other one claims, and in another third the power or a cable. A pair is replaced if
+one of its faults has no effect, such as the kill of a daemon that the other fault has stopped. Each result is appended
 to release/fault_pairs.jsonl with its commit. Commit that file: the next call continues from it.
 
-exit status: 0 all pairs have run and passed; 1 otherwise.
+exit status: 0 all pairs have run, and passed or shown a known defect; 1 otherwise.
 """
 
 from __future__ import annotations
@@ -17,9 +18,9 @@ import random
 import subprocess
 import sys
 from collections import Counter
-from collections.abc import Iterator
+from collections.abc import Iterator, Mapping
 from dataclasses import asdict
-from itertools import permutations
+from itertools import chain, islice, permutations
 from pathlib import Path
 from types import SimpleNamespace
 from typing import Any, cast
@@ -51,6 +52,11 @@ TOPOLOGIES = {
 #: Seconds from the start to each injection, and each fault's duration if the first or the second is healed first.
 _INJECTIONS_S, _DURATIONS_S = (1, 11), ((20, 25), (35, 10))
 _LENGTH_S = 60
+#: The pairs that show a defect of the cluster, as nightly/baseline.yaml describes it.
+KNOWN_DEFECTS = {
+    "a852eb9c4646": "Heartbeat without fencing: a paused standby considers the owner dead",
+    "ffa3d9d2841f": "Heartbeat without fencing: a standby that gets no CPU time does the same",
+}
 
 
 def faults_on_standby(topology: Topology) -> list[Fault]:
@@ -79,18 +85,30 @@ def possible_pairs(topology: Topology) -> Iterator[tuple[tuple[Fault, Fault], st
             yield (first, second), "unit" if has_unit else "part" if shared else "node"
 
 
-def schedules() -> Iterator[Schedule]:
-    """Yield the sixty schedules."""
+def schedules(results: Mapping[str, dict]) -> Iterator[Schedule]:
+    """Yield the sixty schedules. One whose result shows a fault without effect is replaced by another of its kind."""
     rng = random.Random(SEED)
     for name, counts in TOPOLOGIES.items():
         pairs = list(possible_pairs(load_topology(name)))
         for wanted, count in zip(("unit", "part", "node"), counts, strict=True):
-            for pair in rng.sample([pair for pair, shared in pairs if shared == wanted], count):
-                actions = (
-                    Action.model_validate({"fault": fault.name, "with": asdict(fault), "at": at_s, "for": duration_s})
-                    for fault, at_s, duration_s in zip(pair, _INJECTIONS_S, rng.choice(_DURATIONS_S), strict=True)
-                )
-                yield Schedule(topology=name, driver="virtual", seed=SEED, length=_LENGTH_S, actions=tuple(actions))
+            candidates = [pair for pair, shared in pairs if shared == wanted]
+            drawn = rng.sample(candidates, count)
+            first = [_schedule(name, pair, rng) for pair in drawn]
+            spare_rng, others = (
+                random.Random(f"{SEED} {name} {wanted}"),
+                [pair for pair in candidates if pair not in drawn],
+            )
+            spares = (_schedule(name, pair, spare_rng) for pair in spare_rng.sample(others, len(others)))
+            usable = (each for each in chain(first, spares) if results.get(each.key, {}).get("confirmed", 2) == 2)
+            yield from islice(usable, count)
+
+
+def _schedule(topology: str, pair: tuple[Fault, Fault], rng: random.Random) -> Schedule:
+    actions = (
+        Action.model_validate({"fault": fault.name, "with": asdict(fault), "at": at_s, "for": duration_s})
+        for fault, at_s, duration_s in zip(pair, _INJECTIONS_S, rng.choice(_DURATIONS_S), strict=True)
+    )
+    return Schedule(topology=topology, driver="virtual", seed=SEED, length=_LENGTH_S, actions=tuple(actions))
 
 
 def read_results() -> dict[str, dict]:
@@ -121,18 +139,26 @@ def main() -> int:
     parser.add_argument("--count", type=int, metavar="N", help="run at most N pairs")
     parser.add_argument("--again", action="store_true", help="also repeat the pairs that did not pass")
     options = parser.parse_args()
-    drawn = list(schedules())
-    done = {key for key, result in read_results().items() if result["verdict"] == Verdict.PASS or not options.again}
+    repeated = {key for key, result in read_results().items() if options.again and not _is_good(result)}
+    done, limit = read_results().keys() - repeated, options.count
     try:
-        run_pairs([schedule for schedule in drawn if schedule.key not in done][: options.count])
+        while remaining := [each for each in schedules(read_results()) if each.key not in done][:limit]:
+            run_pairs(remaining)
+            done |= {each.key for each in remaining}
+            limit = limit and limit - len(remaining)
     except KeyboardInterrupt:
         print("interrupted; these are the results so far")
     recorded = read_results()
-    results = [recorded[schedule.key] for schedule in drawn if schedule.key in recorded]
-    verdicts = Counter(result["verdict"] for result in results)
-    overlapping = sum(result["confirmed"] == 2 for result in results)
-    print(f"{len(results)} of {len(drawn)} pairs have run, {overlapping} with both faults confirmed: {dict(verdicts)}")
-    return int(verdicts[Verdict.PASS] < len(drawn))
+    results = [recorded[schedule.key] for schedule in schedules(recorded) if schedule.key in recorded]
+    wanted, verdicts = sum(map(sum, TOPOLOGIES.values())), Counter(result["verdict"] for result in results)
+    print(
+        f"{len(results)} of {wanted} pairs have run, and {len(recorded) - len(results)} were replaced: {dict(verdicts)}"
+    )
+    return int(sum(map(_is_good, results)) < wanted)
+
+
+def _is_good(result: dict) -> bool:
+    return result["verdict"] == (Verdict.FAIL if result["key"] in KNOWN_DEFECTS else Verdict.PASS)
 
 
 if __name__ == "__main__":
