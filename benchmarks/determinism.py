@@ -23,6 +23,8 @@ from collections.abc import Iterator
 from itertools import zip_longest
 from pathlib import Path
 
+from fenceline.model.event import repeatable_lines
+
 SCENARIOS = (
     "features/failover/heartbeat.feature::test_heartbeat_cut_triggers_fence_then_relocate",
     "features/faults/partitions.feature::test_an_isolated_active_node_is_fenced_by_the_majority",
@@ -73,10 +75,10 @@ def run_scenario(scenario: str, seed: int, folder: Path, hash_seed: int) -> list
 
 def first_difference(first_run: Path, second_run: Path) -> str:
     """Describe the first difference between two event logs, or return an empty string."""
-    with (first_run / "events.jsonl").open() as first, (second_run / "events.jsonl").open() as second:
-        for number, (left, right) in enumerate(zip_longest(first, second), 1):
-            if left != right:
-                return f"event {number}:\n    {(left or 'the end').strip()}\n    {(right or 'the end').strip()}"
+    logs = (repeatable_lines((run / "events.jsonl").read_text()) for run in (first_run, second_run))
+    for number, (left, right) in enumerate(zip_longest(*logs, fillvalue="the end"), 1):
+        if left != right:
+            return f"event {number}:\n    {left}\n    {right}"
     return ""
 
 

@@ -7,7 +7,8 @@ Each case runs in its own folder in DIR. A case that has already run there is on
 A client sends one request at a time, and pauses for 50 ms between them. Its downtime comes from its own output alone:
 the sum of the gaps of more than a second between two successes. It may be too long by those pauses, and by the
 time of one retry. The exit status is 1 if a case did not run, or if Fenceline's figure is smaller than the client's by
-more than both errors.
+more than both errors. While only some requests fail, such a client waits for each lost one. Its downtime may then be
+anything up to the length of the degraded period, so that length is the figure.
 """
 
 from __future__ import annotations
@@ -184,8 +185,11 @@ def compare(name: str, run: Path) -> tuple[bool, str]:
     seen_s, seen_error_s = client_downtime(CLIENTS[client], (run / OUTPUT).read_text())
     failovers = judge_folder(run).failovers
     ours_s, error_s = sum(each.seconds for each in failovers), sum(each.plus_minus for each in failovers)
-    is_smaller = ours_s + error_s < seen_s - seen_error_s
+    impaired_s = sum(each.impaired_s for each in failovers)
+    is_smaller = impaired_s + error_s < seen_s - seen_error_s
     result = "SMALLER" if is_smaller else "larger" if ours_s - error_s > seen_s else "agrees"
+    if not is_smaller and ours_s + error_s < seen_s - seen_error_s:
+        result = f"smaller, within a degraded period of {impaired_s:.1f} s"
     return (
         is_smaller,
         f"{client} | {seen_s - seen_error_s:.2f} to {seen_s:.2f} | {ours_s:.2f} ± {error_s:.2f} | {result}",

@@ -1,10 +1,12 @@
 """Measure how long CPU work takes in a guest, and fit the virtual driver's work costs to the result.
 
-    .venv/bin/python -m benchmarks.work_costs [--driver uml] [--runs 5]      # time each kind of work
+    .venv/bin/python -m benchmarks.work_costs [--driver host] [--runs 5]     # time each kind of work
     .venv/bin/python -m benchmarks.work_costs --fit FIGURES.json             # fit the costs to those times
 
-An idle guest (the storage host of web-iscsi) repeats each kind of work. The minimum of ``--runs`` measurements counts,
-because host load only makes them longer. ``--fit`` reads the output of the first form. It repeats the work in virtual
+The host itself, or an idle guest (the storage host of web-iscsi), repeats each kind of work. The minimum of ``--runs``
+measurements counts, because host load only makes them longer.
+
+``--fit`` reads the output of the first form. It repeats the work in virtual
 time with one cost raised at a time, which shows how often each kind of work incurs each cost. It then prints the costs
 that minimise the relative error.
 """
@@ -13,6 +15,7 @@ from __future__ import annotations
 
 import argparse
 import json
+import subprocess
 import sys
 import tempfile
 from collections.abc import Callable
@@ -64,7 +67,10 @@ print(json.dumps({name: min(took(count, do) for _ in range(RUNS)) for name, (do,
 def measure(
     driver: str, runs: int, prepare: Callable[[ProvisionedCluster], None] = lambda cluster: None
 ) -> dict[str, float]:
-    """Return the microseconds per operation for each kind of work on a guest of ``driver``."""
+    """Return the microseconds per operation for each kind of work on a guest of ``driver``, or on the "host"."""
+    script = SCRIPT.replace("RUNS", str(runs))
+    if driver == "host":  # Debian's own Python, as in a guest
+        return json.loads(subprocess.check_output(["python3", "-c", script], env={"PATH": "/usr/bin:/bin"}))
     with tempfile.TemporaryDirectory() as folder:
         log = EventLog(Path(folder) / "events.jsonl", make_clock(driver, seed=1))
         cluster = ProvisionedCluster(
@@ -77,7 +83,7 @@ def measure(
         try:
             cluster.up()
             prepare(cluster)
-            output = cluster.session(HOST).run(["python3", "-c", SCRIPT.replace("RUNS", str(runs))], within=600).out
+            output = cluster.session(HOST).run(["python3", "-c", script], within=600).out
         finally:
             cluster.down()
     return json.loads(output)
@@ -127,7 +133,7 @@ def fit(measured_us: dict[str, float]) -> WorkCosts:
 def main() -> int:
     """Run the benchmark."""
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    parser.add_argument("--driver", default="uml")
+    parser.add_argument("--driver", default="host")
     parser.add_argument("--runs", type=int, default=5)
     parser.add_argument("--fit", metavar="FILE", type=Path)
     options = parser.parse_args()

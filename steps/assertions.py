@@ -198,7 +198,7 @@ def recovery_awaited(context: ScenarioContext, seconds: str | None = None) -> No
     Without a deadline, the machines get as long as they had to boot and form the cluster.
     """
     topology = context.cluster.topology
-    default_s = topology.boot_time + topology.boot_deadline + topology.form_deadline
+    default_s = topology.timing.boot_s + topology.boot_deadline + topology.form_deadline
     await_recovery(context, default_s if seconds is None else float(seconds))
 
 

@@ -33,6 +33,12 @@ def downtime_at_most(context: ScenarioContext, seconds: str) -> None:
     Scenario(context).expect_downtime(float(seconds))
 
 
+@then(phrase("<service> is degraded for at most <seconds>"))
+def degraded_at_most(context: ScenarioContext, service: str, seconds: str) -> None:
+    """Count outages, and the whole length of the periods in which only some requests failed."""
+    Scenario(context).expect("downtime at most", service=service, limit_s=float(seconds), is_weighted=False)
+
+
 @then("there is no split brain")
 def no_split_brain(context: ScenarioContext) -> None:
     """Assert every invariant that two owners of one resource would violate. At least one of them must apply."""

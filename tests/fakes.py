@@ -330,6 +330,7 @@ class FakeCluster:
     state = ProvisionedCluster.state
     problems = ProvisionedCluster.problems
     pinned_services: frozenset[str] | None = None
+    has_storage_everywhere = False
     failover_doubt: str = ""
 
     def __init__(

@@ -2,6 +2,8 @@
 # Apache httpd with its site on an iSCSI disk. The application is declared in harness/fenceline/daemons/apache.yaml.
 name: apache-iscsi
 description: Two nodes and a storage host; Apache httpd on ext4 on iSCSI, VIP; Pacemaker, fence_ipmilan
+hardware: virtual-machine
+cpu_cost: free
 
 nodes:
   web-01: {}

@@ -2,6 +2,8 @@
 # GFS2 on dual-primary DRBD, without shared storage. Both nodes mount it and write to it.
 name: gfs2-drbd
 description: Two nodes; a ledger on GFS2 (DLM) on dual-primary DRBD, active on both; Pacemaker, fence_ipmilan
+hardware: virtual-machine
+cpu_cost: free
 
 nodes:
   gfs-01:

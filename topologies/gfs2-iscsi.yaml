@@ -2,6 +2,8 @@
 # Both nodes mount one GFS2 and append to one file. A node that loses its peer freezes until the peer is fenced.
 name: gfs2-iscsi
 description: Two nodes and a storage host; a ledger on GFS2 (DLM) on iSCSI, active on both; Pacemaker, fence_ipmilan
+hardware: virtual-machine
+cpu_cost: free
 
 nodes:
   gfs-01:

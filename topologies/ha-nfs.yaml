@@ -3,6 +3,8 @@
 # a hard mount.
 name: ha-nfs
 description: Two nodes, a storage host, a client; NFS server, export on ext4 on iSCSI, VIP; Pacemaker, fence_ipmilan
+hardware: virtual-machine
+cpu_cost: free
 
 nodes:
   nfs-01: {}

@@ -3,6 +3,8 @@
 # start on another host. A planned move is a live migration.
 name: kvm-machines
 description: Two hosts and a storage host; OCFS2 (DLM) on iSCSI on both, a virtual machine each; Pacemaker, fence_ipmilan
+hardware: virtual-machine
+cpu_cost: free
 
 nodes:
   host-01:

@@ -3,6 +3,8 @@
 # containers start on another host. Unlike kvm-machines, this needs no nested virtualisation.
 name: kvm-ocfs2
 description: Two hosts and a storage host; OCFS2 (DLM) on iSCSI on both, a container each; Pacemaker, fence_ipmilan
+hardware: virtual-machine
+cpu_cost: free
 
 nodes:
   host-01:

@@ -2,6 +2,8 @@
 # Two nodes without shared storage. A test application (ledger) stores numbered records on DRBD 8.4, with protocol C.
 name: ledger-drbd
 description: Two nodes; a ledger on ext4 on DRBD (protocol C), VIP; Pacemaker, fence_ipmilan
+hardware: virtual-machine
+cpu_cost: free
 
 nodes:
   node1:

@@ -2,6 +2,8 @@
 # web-iscsi with a test application (ledger) that stores numbered records on the disk before it acknowledges them.
 name: ledger-iscsi
 description: Two nodes and a storage host; a ledger on ext4 on iSCSI, VIP; Pacemaker, fence_ipmilan
+hardware: virtual-machine
+cpu_cost: free
 
 nodes:
   rs-01: {}

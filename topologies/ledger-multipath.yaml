@@ -2,6 +2,8 @@
 # The ledger, whose client keeps writing, on a LUN that each node reaches over two storage networks.
 name: ledger-multipath
 description: Two nodes and a storage host; ext4 on multipath iSCSI, VIP, ledger; Pacemaker, fence_ipmilan
+hardware: virtual-machine
+cpu_cost: free
 
 nodes:
   rs-01: {}

@@ -2,6 +2,8 @@
 # ledger-iscsi with its records on an NFS export, which only the active node mounts.
 name: ledger-nfs
 description: Two nodes and a storage host; a ledger on NFS, VIP; Pacemaker, fence_ipmilan
+hardware: virtual-machine
+cpu_cost: free
 
 nodes:
   rs-01: {}

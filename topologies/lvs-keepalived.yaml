@@ -2,6 +2,8 @@
 # A load balancer pair, keepalived with IPVS (direct routing), in front of two web servers.
 name: lvs-keepalived
 description: Two directors and two real servers; VIP by VRRP, IPVS with health checks; keepalived
+hardware: virtual-machine
+cpu_cost: free
 
 nodes:
   lb1: {memory: 256M}

@@ -3,6 +3,8 @@
 # harness/fenceline/daemons/galera.yaml.
 name: mariadb-galera
 description: Three nodes; MariaDB Galera, VIP on one synced node; Pacemaker with the galera agent, fence_ipmilan
+hardware: virtual-machine
+cpu_cost: free
 
 nodes:
   db-01: {memory: 768M}

@@ -3,6 +3,8 @@
 # and no STONITH. Failback is off, so that one failure does not cause two outages.
 name: mysql-drbd-heartbeat
 description: Two nodes; MariaDB on ext3 on DRBD (protocol C), VIP; heartbeat (haresources), ping group, no fencing
+hardware: virtual-machine
+cpu_cost: free
 
 nodes:
   vm01: {}

@@ -2,6 +2,8 @@
 # A MySQL pair on Pacemaker, with its data on DRBD (protocol C).
 name: mysql-drbd
 description: Two nodes; MariaDB on ext4 on DRBD (protocol C), VIP; Pacemaker, fence_ipmilan
+hardware: virtual-machine
+cpu_cost: free
 
 nodes:
   node1:

@@ -2,6 +2,8 @@
 # A MySQL pair on Pacemaker, with its data on an iSCSI disk.
 name: mysql-iscsi
 description: Two nodes and a storage host; MariaDB on ext4 on iSCSI, VIP; Pacemaker, fence_ipmilan
+hardware: virtual-machine
+cpu_cost: free
 
 nodes:
   node1: {}

@@ -3,6 +3,8 @@
 # docs/how-to/own-application.md.
 name: orders-drbd
 description: Two nodes; a program and a systemd unit from files, on ext4 on DRBD, VIP; Pacemaker, fence_ipmilan
+hardware: virtual-machine
+cpu_cost: free
 
 nodes:
   node1:

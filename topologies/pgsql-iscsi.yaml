@@ -2,6 +2,8 @@
 # PostgreSQL with its data on an iSCSI disk. The application is declared in harness/fenceline/daemons/postgresql.yaml.
 name: pgsql-iscsi
 description: Two nodes and a storage host; PostgreSQL on ext4 on iSCSI, VIP; Pacemaker, fence_ipmilan
+hardware: virtual-machine
+cpu_cost: free
 
 nodes:
   db-01: {}

@@ -3,6 +3,8 @@
 # harness/fenceline/daemons/postgresql-paf.yaml.
 name: pgsql-paf
 description: Three nodes; PostgreSQL streaming replication, VIP on the primary; Pacemaker with PAF, fence_ipmilan
+hardware: virtual-machine
+cpu_cost: free
 
 nodes:
   db-01: {}

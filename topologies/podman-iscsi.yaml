@@ -3,6 +3,8 @@
 # harness/fenceline/daemons/podman.yaml.
 name: podman-iscsi
 description: Two nodes and a storage host; a container of Podman on ext4 on iSCSI, VIP; Pacemaker, fence_ipmilan
+hardware: virtual-machine
+cpu_cost: free
 
 nodes:
   host-01: {}

@@ -2,6 +2,8 @@
 # Redis with a Sentinel on each of three nodes. keepalived holds the VIP on the node that Sentinel calls the master.
 name: redis-sentinel
 description: Three nodes; Redis with two replicas, VIP on the master; Redis Sentinel
+hardware: virtual-machine
+cpu_cost: free
 
 nodes:
   redis-01: {memory: 256M}

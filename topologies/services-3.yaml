@@ -2,6 +2,8 @@
 # Two services on three nodes, without a shared disk. Scenarios add the constraints between the services.
 name: services-3
 description: Three nodes, majority quorum, two web services without a shared disk; Pacemaker, fence_ipmilan
+hardware: virtual-machine
+cpu_cost: free
 
 nodes:
   node1: {}

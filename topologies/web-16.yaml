@@ -2,6 +2,8 @@
 # Sixteen members, which is about the largest Corosync cluster in common use.
 name: web-16
 description: Sixteen nodes and a storage host; ext4 on iSCSI, VIP, nginx; Pacemaker, fence_ipmilan
+hardware: virtual-machine
+cpu_cost: free
 
 nodes:
   rs-01: {}

@@ -2,6 +2,8 @@
 # Each node has a bond in the heartbeat network and one in the service network. A node without quorum resets itself.
 name: web-bond
 description: Three nodes with active-backup bonds; VIP, nginx; Pacemaker, diskless SBD, softdog
+hardware: virtual-machine
+cpu_cost: free
 
 nodes:
   rs-01: {}

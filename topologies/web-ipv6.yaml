@@ -2,6 +2,8 @@
 # A web server on an IPv6 address, without shared storage. The heartbeats use IPv4.
 name: web-ipv6
 description: Two nodes; IPv6 VIP, nginx; Pacemaker, fence_ipmilan
+hardware: virtual-machine
+cpu_cost: free
 
 nodes:
   rs-01: {}

@@ -2,6 +2,8 @@
 # Three nodes with majority quorum and two heartbeat networks. The site is on an iSCSI disk.
 name: web-iscsi-3
 description: Three nodes, majority quorum, two corosync links, a storage host; Pacemaker, fence_ipmilan
+hardware: virtual-machine
+cpu_cost: free
 
 nodes:
   node1: {}

@@ -3,6 +3,8 @@
 # supplies on separate PDUs, and both outlets must be off.
 name: web-iscsi-levels
 description: Two nodes and a storage host; ext4 on iSCSI, VIP, nginx; Pacemaker, fencing levels of BMC and two PDUs
+hardware: virtual-machine
+cpu_cost: free
 
 nodes:
   rs-01: {}

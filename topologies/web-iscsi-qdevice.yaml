@@ -2,6 +2,8 @@
 # Two nodes and a quorum device. In a split, only the node that gets the device's vote keeps quorum.
 name: web-iscsi-qdevice
 description: Two nodes, corosync-qnetd on a third machine, a storage host; Pacemaker, fence_ipmilan
+hardware: virtual-machine
+cpu_cost: free
 
 nodes:
   rs-01: {}

@@ -2,6 +2,8 @@
 # web-iscsi with SBD fencing. The victim reads a poison pill from the shared disk. If it cannot, its watchdog resets it.
 name: web-iscsi-sbd
 description: Two nodes and a storage host; ext4 on iSCSI, VIP, nginx; Pacemaker, SBD over the same iSCSI target, softdog
+hardware: virtual-machine
+cpu_cost: free
 
 nodes:
   rs-01: {}

@@ -2,6 +2,8 @@
 # Two web servers on Pacemaker, with the site on an iSCSI disk.
 name: web-iscsi
 description: Two nodes and a storage host; ext4 on iSCSI, VIP, nginx; Pacemaker, fence_ipmilan
+hardware: virtual-machine
+cpu_cost: free
 
 nodes:
   rs-01: {}

@@ -3,6 +3,8 @@
 # (ha.cf, haresources), with a ping node as tie breaker and no STONITH.
 name: web-nfs-heartbeat
 description: Two nodes and an NFS server; export, VIP, nginx; heartbeat (haresources), ping node, no fencing
+hardware: virtual-machine
+cpu_cost: free
 
 nodes:
   node1: {}

@@ -2,6 +2,8 @@
 # A server farm of three members and thirty remote nodes. Only the members vote, and they share the remote connections.
 name: web-remote-30
 description: Three members and thirty pacemaker_remote nodes; no shared disk; Pacemaker, fence_ipmilan
+hardware: virtual-machine
+cpu_cost: free
 
 nodes:
   node1: {}

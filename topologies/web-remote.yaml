@@ -2,6 +2,8 @@
 # Two members and a remote node. The remote node runs the service and has no vote. A member holds the connection to it.
 name: web-remote
 description: Two members and a pacemaker_remote node that runs the service; no shared disk; Pacemaker, fence_ipmilan
+hardware: virtual-machine
+cpu_cost: free
 
 nodes:
   node1: {}

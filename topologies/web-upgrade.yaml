@@ -2,6 +2,8 @@
 # A web site on an iSCSI disk, for rolling upgrades from Debian 12 to 13 (Pacemaker 2 to 3).
 name: web-upgrade
 description: web-iscsi, to be upgraded from Debian 12 to 13 (Pacemaker 2 to 3)
+hardware: virtual-machine
+cpu_cost: free
 
 guest: {release: bookworm}
 upgrade: {release: trixie}

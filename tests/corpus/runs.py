@@ -10,7 +10,7 @@ import tempfile
 from pathlib import Path
 
 from fenceline.judge.verdict import judge, load_run
-from fenceline.model.event import Event
+from fenceline.model.event import Event, repeatable_lines
 from fenceline.model.run_folder import check_hashes, run_hashes
 from fenceline.model.topology import Topology
 from fenceline.model.verdict import Verdict
@@ -86,7 +86,7 @@ def timing_hash(event_log: str) -> str:
 
     Titles and messages are left out, so that rewording them does not change the hash.
     """
-    events = map(json.loads, event_log.splitlines())
+    events = map(json.loads, repeatable_lines(event_log))
     trace = [(event["t_ns"], event["node"], event["kind"]) for event in events]
     return hashlib.sha256(json.dumps(trace).encode()).hexdigest()
 

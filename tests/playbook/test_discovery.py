@@ -12,7 +12,7 @@ from fenceline.core.errors import ClusterError
 from fenceline.core.progress import Progress
 from fenceline.guest.ssh import Result
 from fenceline.model.load import load_with_overrides, parse_topology
-from fenceline.model.unprobed import unprobed_services
+from fenceline.model.probes import unprobed_services
 from fenceline.observe.targets import all_targets
 from fenceline.playbook.discovery import _patroni_file, discover
 from fenceline.provision.on_demand import ProvisionError

@@ -7,7 +7,7 @@ import pytest
 from fenceline.core.errors import FaultError, Undecided
 from fenceline.judge.registry import INVARIANTS
 from fenceline.stacks.keepalived.model import Keepalived
-from fenceline.steps import assertions
+from fenceline.steps import assertions, failover
 from tests.judge import logs, register_logs
 from tests.judge.invariants.placement_helpers import apart as placement_apart
 from tests.steps.colours import SOON, fault_was, green, interim, invariant_holds, red
@@ -130,3 +130,13 @@ def test_outage_at_most(judged):
     green(assertions.outage_at_most, context, "web", "3.5")
     red(assertions.outage_at_most, context, "web", "3", match=r"web was down for 3\.1\d s, at most 3 s were allowed")
     green(assertions.outage_at_most, judged(steady_log().end(40)), "web", "0.1")
+
+
+def test_a_degraded_period_counts_with_its_whole_length(judged):
+    log = steady_log()
+    for tenth in range(100):  # beside the 50 good replies of each second
+        log.request(10.005 + tenth / 10, 0.001, False)
+    context = judged(log.end(40))
+    green(assertions.outage_at_most, context, "web", "3")
+    green(failover.degraded_at_most, context, "web", "11")
+    red(failover.degraded_at_most, context, "web", "9", match=r"web was down or degraded for 9\.9\d s")

@@ -291,6 +291,7 @@ CASES = [
     Case(assertions.stays_down, ("web", "2"), World.blip, World.go_down),
     Case(assertions.outage_at_most, ("web", "1"), World.blip),
     Case(failover.downtime_at_most, ("1",), World.blip),
+    Case(failover.degraded_at_most, ("web", "1"), World.blip),
     Case(interruptions.not_interrupted, ("web",), World.blip),
     Case(clients.only_a_pause, ("web", "9"), World.refuse),
     Case(assertions.survivors_have_quorum, (), World.lose_quorum),

@@ -48,6 +48,7 @@ def live_topology(copy: Topology, settings: AttachSettings) -> Topology:
         raw["services"][name] |= {"guarantees": None, "client": None}
         if service.has_probe or service.port or needs_probe(copy, name):
             raw["services"][name]["is_probed"] = service.has_probe
+            raw["services"][name]["attached_probe"] = "a command" if service.probe_command else service.probe
         raw["services"][name]["group"] = _group(copy, raw["services"][name]["group"], name, service)
     if "cloned_ports" in raw["stack"]:
         raw["stack"]["expected_down"] = []  # the attached stack counts the instances that are stopped at the start

@@ -76,6 +76,8 @@ class Cluster(ABC):
         self._is_down = False
         #: The services that could not fail over when the cluster was first healthy. None until then.
         self.pinned_services: frozenset[str] | None = None
+        #: Whether all members have reached the shared storage. They must then do so whenever the cluster is healthy.
+        self.has_storage_everywhere = False
         #: Why the stack could not name those services. It is cleared once all services are shown to be movable.
         self.failover_doubt = ""
         self.services = Services(self)
@@ -137,7 +139,7 @@ class Cluster(ABC):
     @property
     def boot_deadline(self) -> float:
         """Seconds within which a machine must boot."""
-        return self.topology.boot_time + self.topology.boot_deadline
+        return self.topology.timing.boot_s + self.topology.boot_deadline
 
     def state(self, node: str | None = None) -> ClusterState:
         """Return the state that the cluster reports, or that ``node`` reports, and record it in the log.

@@ -146,7 +146,7 @@ class BmcRack:
     ) -> None:
         self._log = log
         self._on_node_supply = topology.fencing.bmc_supply == "node"
-        self._cut_time_s = topology.fencing.cut_time
+        self._cut_time_s = topology.timing.cut_s
         self._has_supply = has_supply
         self._press = press
         self._pressed: set[str] = set()

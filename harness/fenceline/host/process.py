@@ -172,6 +172,18 @@ def children(pid: int) -> list[int]:
     return child_pids
 
 
+def user_time_of_children_s(pid: int) -> float:
+    """Return the CPU seconds that the children of ``pid`` have spent in user mode, including those that have exited.
+
+    The values are the fields 16 (cutime) of the parent and 14 (utime) of each child in /proc/PID/stat (proc(5)).
+    """
+    ticks = 0
+    for each, field in [(pid, 16), *((child, 14) for child in children(pid))]:
+        with contextlib.suppress(OSError):
+            ticks += int(_stat_fields(f"/proc/{each}/stat")[field - 3])
+    return ticks / os.sysconf("SC_CLK_TCK")
+
+
 def start_time(pid: int) -> int | None:
     """Return the start time of ``pid`` in clock ticks since boot, or None if it has exited or is a zombie.
 

@@ -9,7 +9,7 @@ from typing import Any, TypedDict, Unpack
 
 from fenceline.judge.exemptions.registry import exempt_times
 from fenceline.judge.timeline.history import History
-from fenceline.judge.timeline.host_load import NEGLIGIBLE_S, host_delay_s, starvation_remark
+from fenceline.judge.timeline.host_load import NEGLIGIBLE_S, host_delay_s, starvation_remark, uncharged_s
 from fenceline.judge.timeline.intervals import IntervalSet, Key, Span, to_ns
 from fenceline.judge.timeline.resources import describe_start
 from fenceline.model.event import Event, HostWait, RecordsRead
@@ -53,6 +53,17 @@ def judge_duration(
     if to_ns(excess_s) <= to_ns(error_s + delay_s + undecided_s):
         return Verdict.UNKNOWN, f"; the log does not show how much of {undecided_s:.1f} s is due to a fault"
     return Verdict.FAIL, f"; the host caused {delay_s:.1f} s of delay" if delay_s >= NEGLIGIBLE_S else ""
+
+
+def judge_objective(
+    history: History, spans: list[Span], allowed_s: float, error_s: float = 0.0, undecided_s: float = 0.0
+) -> tuple[Verdict, str]:
+    """Like ``judge_duration``, for a budget or a deadline. The computing that virtual time left out must fit in too."""
+    missing_s = uncharged_s(history, *spans)
+    if 0 <= allowed_s - sum(span.seconds for span in spans) < missing_s:
+        remark = f"; but the simulation left out {missing_s:.1f} s of computing: use a driver in real time"
+        return Verdict.UNKNOWN, remark
+    return judge_duration(history, spans, allowed_s, error_s, undecided_s)
 
 
 @dataclass(frozen=True)

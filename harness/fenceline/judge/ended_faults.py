@@ -89,7 +89,7 @@ def _reversals(history: History, record: FaultRecord, active: Span) -> Iterator[
         is_kept_off = was_cut and history.power_at(node, active.start_ns) == OFF
         boot = first(history.boots(node, active)) if is_kept_off else None
         if boot and not _was_restarted_by_cluster(history, node, Span(record.begin.t_ns, boot.t_ns)):
-            yield boot, f"{node} was switched on", to_ns(history.topology.boot_time)
+            yield boot, f"{node} was switched on", to_ns(history.topology.timing.boot_s)
         view = _first_membership(history, node, active) if node in record.impact.left else None
         if view and not _was_restarted_by_cluster(history, node, Span(record.begin.t_ns, view.t_ns)):
             yield view, f"the cluster software of {node} ran again", _START_NS
@@ -126,7 +126,7 @@ def _was_restarted_by_cluster(history: History, node: str, span: Span) -> bool:
     if not boots or history.topology.attached:  # the log does not show what real fence devices do
         return bool(boots)
     # A BMC may be wired to another node.
-    lead = Span(boots[0].t_ns - to_ns(history.topology.boot_time) - _DEVICE_NS, boots[0].t_ns)
+    lead = Span(boots[0].t_ns - to_ns(history.topology.timing.boot_s) - _DEVICE_NS, boots[0].t_ns)
     requests = (*history.of(DeviceRequest, node, span), *history.of(DeviceRequest, during=lead))
     return (
         any(request.action in ("on", "cycle", "reset") for request in requests)

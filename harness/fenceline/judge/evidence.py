@@ -6,8 +6,8 @@ A gap in it gives BROKEN (the harness failed), INVALID (a precondition did not h
 
 from __future__ import annotations
 
-from collections.abc import Callable
-from itertools import pairwise
+from collections.abc import Callable, Iterable
+from itertools import chain, pairwise
 
 from fenceline.core.clock import SECOND
 from fenceline.judge.check_results import Tally
@@ -19,10 +19,11 @@ from fenceline.judge.timeline.causes import causes_of
 from fenceline.judge.timeline.fault_records import fault_records, is_running_its_course
 from fenceline.judge.timeline.fencings import fencing_events
 from fenceline.judge.timeline.history import History, first
-from fenceline.judge.timeline.host_load import starvation_remark
+from fenceline.judge.timeline.host_load import starvation_remark, uncharged
 from fenceline.judge.timeline.intervals import FOREVER, Interval, IntervalSet, Span, to_ns
 from fenceline.judge.timeline.requests import DIRECT, SLOW_NS, client_stalls, requests_of
 from fenceline.judge.timeline.resources import serves_clients, vip_key
+from fenceline.model.common_impacts import MONITOR_TIMEOUT_S
 from fenceline.model.event import (
     AWAITED,
     Declaration,
@@ -37,6 +38,7 @@ from fenceline.model.event import (
     Thinned,
     is_self_shutdown,
 )
+from fenceline.model.probes import describe_probe
 from fenceline.model.topology import Service
 from fenceline.model.verdict import CheckResult, Verdict
 
@@ -51,6 +53,10 @@ TAIL_NS = 10 * SECOND
 PIPE_DRAIN_NS = SECOND
 #: If an agent is silent for longer than this, the resources on its node are unknown.
 SILENCE_NS = 10 * SECOND
+#: A reply may be under way, or the report of its sender's new address.
+_REPLY_MARGIN_NS = SECOND
+#: Half of Pacemaker's default timeout for an operation, which also has its usual work to do.
+_MAX_UNCHARGED_S = MONITOR_TIMEOUT_S / 2
 
 
 def check_evidence(history: History) -> CheckResult:
@@ -59,6 +65,7 @@ def check_evidence(history: History) -> CheckResult:
     The harness did not fail, the cluster became ready, and the scenario is about a service that clients probe. Every
     fault took effect (in a chaos episode, at least one did), and the topology's boot commands (``rc_local``) succeeded.
     The clients probed without a long pause, and every member's agent reported. No healing ended another fault.
+    Only the cluster answered the clients, and virtual time left out no long computation.
     """
     tally, is_fencing_loop = Tally("evidence"), _is_in_fencing_loop(history)
     for event in history.malformed:
@@ -84,6 +91,7 @@ def check_evidence(history: History) -> CheckResult:
     for judge in (_judge_subject, _judge_faults, _judge_chaos, _judge_declarations, _judge_clients, _judge_guests):
         judge(history, tally)
     judge_ended_faults(history, tally)
+    _judge_computing(history, tally)
     replies = len(history.of(Request, kind=DIRECT))
     return tally.result(f"{len(history.events)} events, including {replies} replies to clients")
 
@@ -176,6 +184,7 @@ def _judge_clients(history: History, tally: Tally) -> None:
     for name in (name for name, service in services.items() if serves_clients(service)):
         if requests := requests_of(history, name):
             _judge_probes(history, tally, name, requests, tolerated_ns)
+            _judge_senders(history, tally, name, requests)
         else:
             tally.add(Verdict.INVALID, history.start_ns, f"no client probed {name}: without load nothing is proven")
 
@@ -200,6 +209,48 @@ def _judge_probes(history: History, tally: Tally, name: str, requests: list[Requ
         tally.add(
             Verdict.INVALID, fault_ns, f"no client probed {name} before the first fault, at {history.at(fault_ns)}"
         )
+
+
+def _judge_senders(history: History, tally: Tally, name: str, requests: list[Request]) -> None:
+    """Require that a running machine can have sent each good reply: the one that it names, or else one with a VIP."""
+    topology, service = history.topology, history.topology.services[name]
+    running = {node: _widened(history.running(node)) for node in topology.nodes}
+    holders = history.held_any(("address", str(vip.address)) for vip in service.vips)
+    if service.active == "one" and holders and not service.client:
+        able = _widened(history.while_running(holders))
+    else:
+        able = IntervalSet(chain(*(running[node] for node in service.real_servers or topology.service_nodes)))
+    foreign = [
+        reply
+        for reply in requests
+        if reply.ok and reply.sent_ns > history.ready_ns
+        if not any(map(running.get(reply.sender or reply.recipient or "", able).holds_at, (reply.sent_ns, reply.t_ns)))
+    ]
+    if foreign:
+        span = Span(foreign[0].t_ns, foreign[-1].t_ns)
+        reason = (
+            f"the probe of {name} ({describe_probe(history.topology, name)}) got {len(foreign)} replies "
+            f"{history.from_to(span)} that no running member can have sent: make sure that it reaches the cluster, and "
+            "not another machine or a cache"
+        )
+        tally.add(Verdict.INVALID, span, reason, foreign[0], service=name)
+
+
+def _widened(intervals: Iterable[Interval]) -> IntervalSet:
+    return IntervalSet(interval.possible.widened(_REPLY_MARGIN_NS, _REPLY_MARGIN_NS) for interval in intervals)
+
+
+def _judge_computing(history: History, tally: Tally) -> None:
+    """Require that virtual time left out too little at a stretch for an operation of the cluster to time out."""
+    for node in history.topology.service_nodes:
+        samples = [each for each in uncharged(history) if each.node == node]
+        for stretch in IntervalSet(Span(each.t_ns - 2 * to_ns(each.period_s), each.t_ns + 1) for each in samples):
+            if (seconds := sum(each.seconds for each in samples if each.t_ns in stretch)) > _MAX_UNCHARGED_S:
+                reason = (
+                    f"{node} computed for {seconds:.1f} s that the simulation left out, until "
+                    f"{history.at(stretch.end_ns)}, so a timeout may have been missed: use a driver in real time"
+                )
+                tally.add(Verdict.UNKNOWN, stretch, reason, nodes=(node,))
 
 
 def _unobserved_s(history: History, gap: Span, covers: Callable[[Thinned], bool]) -> float:

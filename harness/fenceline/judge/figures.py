@@ -14,7 +14,9 @@ from fenceline.judge.timeline.records import lost_records, recovery_point, write
 from fenceline.judge.timeline.redundancy import redundancy
 from fenceline.judge.timeline.registers import databases
 from fenceline.judge.timeline.requests import is_lost, requests_of
-from fenceline.model.event import Recovery, Settled
+from fenceline.model.event import Ready, Recovery, Settled
+from fenceline.model.probes import describe_probe
+from fenceline.model.verdict import time_scale_text
 
 
 def run_figures(history: History) -> dict[str, Any]:
@@ -67,6 +69,15 @@ def run_figures(history: History) -> dict[str, Any]:
             for record in fault_records(history)
         ],
     }
+
+
+def conditions(history: History) -> tuple[str, ...]:
+    """Return a text for the hardware, the clock and the probe of each service."""
+    topology = history.topology
+    hardware = "hardware: " + ("your own" if topology.attached else topology.hardware_text)
+    clocks = [f"clock: {ready.clock}{time_scale_text(ready.time_scale)}" for ready in history.of(Ready) if ready.clock]
+    probes = (f"probe of {name}: {describe_probe(topology, name) or 'none'}" for name in topology.services)
+    return hardware, *clocks[:1], *probes
 
 
 def _last_seconds(waits: Sequence[Settled] | Sequence[Recovery]) -> float | None:

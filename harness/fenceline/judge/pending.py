@@ -287,7 +287,7 @@ def _fence_loop(history: History) -> Iterator[PendingItem]:
     fenced = [event for event in fencing_events(history) if event.node in partition_victims(topology, impact)]
     if len(fenced) == 1 and has_quorum(topology, impact, frozenset({fenced[0].node})):
         start = first(history.of(AgentStart, fenced[0].node, Span(fenced[0].t_ns + 1)))
-        booted_ns = start.t_ns if start else fenced[0].t_ns + to_ns(topology.boot_time + _BOOT_S)
+        booted_ns = start.t_ns if start else fenced[0].t_ns + to_ns(topology.timing.boot_s + _BOOT_S)
         fencing_ns = max(_fencing_visible_ns(history, node) for node in topology.cluster_nodes)
         due_ns = booted_ns + to_ns(topology.stack.election_s) + fencing_ns
         yield PendingItem(f"what {fenced[0].node} does when it is back, alone", due_ns)
@@ -325,7 +325,7 @@ def _restarted_directors(history: History) -> Iterator[PendingItem]:
 def _returning_members(history: History) -> Iterator[PendingItem]:
     """Yield the members that a past fault had taken out, and that have no quorum yet."""
     topology, now_ns, impact = history.topology, history.log_end_ns, _remaining_impact(history)
-    return_ns = to_ns(topology.boot_time + _BOOT_S + topology.stack.election_s)
+    return_ns = to_ns(topology.timing.boot_s + _BOOT_S + topology.stack.election_s)
     quorate = {held.node for held in history.quorate() if held.ended is Ended.OPEN}
     for (_, record), node in product(_injected_faults(history), topology.cluster_nodes):
         stays_off = topology.fencing.action == "off" and history.power_at(node, now_ns) == OFF
@@ -511,7 +511,7 @@ def _next_steps_ns(history: History, incident: Incident) -> Iterator[int]:
     for cls, timeout_s in (
         (Unclean, fencing_within_s(topology)),
         (ResourceAction, stack.action_timeout_s + blocked_s),
-        (PoweredOff, topology.boot_time + _BOOT_S),
+        (PoweredOff, topology.timing.boot_s + _BOOT_S),
         (View, max(stack.election_s, fencing_within_s(topology))),
     ):
         # A retry is not progress, so only the first of equal events counts.

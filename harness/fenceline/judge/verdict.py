@@ -12,7 +12,7 @@ from fenceline.judge.check_results import Tally
 from fenceline.judge.declarations import apply_declarations
 from fenceline.judge.evidence import check_evidence
 from fenceline.judge.expectations.decision import check_steps
-from fenceline.judge.figures import run_figures
+from fenceline.judge.figures import conditions, run_figures
 from fenceline.judge.registry import INVARIANTS, Check, all_invariants
 from fenceline.judge.timeline.history import History
 from fenceline.judge.timeline.incidents import all_incidents
@@ -64,7 +64,7 @@ def judge_history(history: History) -> Judgement:
         results.append(_crashed("figures", error))
     worst = max((Verdict.PASS, *(result.verdict for result in results)), key=Tally.SEVERITY.index)
     verdict = Verdict.FAIL if is_unsafe else worst
-    return Judgement(verdict, tuple(results), incidents, figures, history.topology.not_tested)
+    return Judgement(verdict, tuple(results), incidents, figures, history.topology.not_tested, conditions(history))
 
 
 def _isolated(name: str, check: Check, history: History) -> CheckResult:

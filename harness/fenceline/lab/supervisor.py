@@ -150,7 +150,8 @@ class Supervisor:
                 self._remove()  # The signal may have come just after ``up`` finished.
             raise
         started_services = self.topology.services if self.topology.stack.start == "boot" else ()
-        self.log.add(Ready(service=next(iter(started_services), None), time_scale=self.log.clock.time_scale))
+        clock = self.log.clock
+        self.log.add(Ready(service=next(iter(started_services), None), time_scale=clock.time_scale, clock=clock.name))
         ManualRebootWatcher(self._cluster, self.log)
         self._notes = Notes(self._cluster, self.log)
 

@@ -17,6 +17,7 @@ if TYPE_CHECKING:
     from fenceline.guest.ssh import Result
     from fenceline.journal.journal import Journal
     from fenceline.machines.network.fabric import Fabric
+    from fenceline.model.event import Uncharged
 
 
 class Power(StrEnum):
@@ -218,6 +219,16 @@ class SavesMachines(Protocol):
 
     def restore(self, folder: Path) -> None:
         """Start the machines from the state in ``folder``, instead of booting them."""
+
+
+@runtime_checkable
+class MeasuresComputing(Protocol):
+    """A simulation's clock, which collects the computing that it left out. Its reader empties the list.
+
+    The events do not go to the log at once: that wakes threads, and the host's measurements must not affect a run.
+    """
+
+    uncharged: list[Uncharged]
 
 
 @runtime_checkable

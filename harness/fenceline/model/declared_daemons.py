@@ -167,7 +167,8 @@ class AgentResource(Strict):
             "the clients' probe: a path (http), only a connection (tcp), a statement whose first column may name the "
             "answering node (mysql, pgsql), a command (redis), or a shell command that the host runs in the "
             "cluster's network with $ADDRESS and $PORT (command: exit status 0 is success, and the first word of its "
-            "output names the node)"
+            "output names the node); "
+            "without one, or with {tcp: unconfirmed}, clients only connect, which meets no budget"
         ),
     )
     probe_interval: ProbeInterval = None

@@ -282,6 +282,17 @@ class HostWait(Event):
     waits_s: Mapping[str, float] = {}
 
 
+@event_type("host.uncharged", source="host")
+class Uncharged(NodeEvent):
+    """In virtual time, the programs of ``node`` computed for ``seconds`` longer than the preceding period shows.
+
+    The host measures this, so it differs between two runs that are otherwise identical.
+    """
+
+    period_s: float
+    seconds: float
+
+
 # -- fence devices --
 
 
@@ -819,6 +830,7 @@ class FaultBegin(Event):
         gone_with: It ends when these machines have rebooted.
         is_generated: A chaos campaign generated it, so it need not take effect.
         is_manual: It stands for changes that a person made outside Fenceline.
+        is_load: It runs a program on its targets that computes for as long as the fault lasts.
     """
 
     id: str
@@ -832,6 +844,7 @@ class FaultBegin(Event):
     gone_with: Sequence[str] = ()
     is_generated: bool = False
     is_manual: bool = False
+    is_load: bool = False
 
 
 @event_type(source="fault")
@@ -917,9 +930,11 @@ class Ready(Event):
     """The cluster is healthy, answers and acknowledges writes. Each second of the log lasted ``time_scale`` seconds.
 
     The scenario is about ``service``, and its steps refer to nodes by their ``roles``.
+    ``clock`` is "real" or "virtual".
     """
 
     time_scale: float = 1.0
+    clock: str = ""
     service: str | None = None
     roles: Mapping[str, Any] = {}
 
@@ -1127,10 +1142,15 @@ class ScenarioEnd(Event):
 # -- predicates --
 
 
+def repeatable_lines(event_log: str) -> list[str]:
+    """Return the lines of the text of an events.jsonl that are the same in two identical runs."""
+    return [line for line in event_log.splitlines() if f'"{Uncharged.kind}"' not in line]
+
+
 def trace_hash(events: Iterable[Event]) -> str:
-    """Return the SHA-256 hash of the events' JSON lines, without the one that names the command behind the run."""
+    """Return the SHA-256 hash of the events' JSON lines, without the run's command and the host's measurements."""
     digest = hashlib.sha256()
-    for event in (event for event in events if not isinstance(event, ScenarioBegin)):
+    for event in (event for event in events if not isinstance(event, ScenarioBegin | Uncharged)):
         digest.update(event.to_json().encode() + b"\n")
     return digest.hexdigest()
 

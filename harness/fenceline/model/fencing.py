@@ -78,12 +78,12 @@ class Fencing(Strict):
         default_factory=dict, description="power distribution units, controlled with fence_apc_snmp"
     )
     bmc_supply: Literal["own", "node"] = Field("own", description="node: a BMC loses power together with its node")
-    cut_time: Duration = Field(
-        0.0,
+    cut_time: Duration | None = Field(
+        None,
         le=60,
+        exclude_if=lambda seconds: seconds is None,
         description=(
-            "time that a server keeps running after its BMC has acknowledged a power-off; real servers take a second "
-            "or more"
+            "time that a server keeps running after its BMC has acknowledged a power-off; default: that of hardware"
         ),
     )
     sbd: Sbd | None = Field(None, description="settings of the device sbd")

@@ -26,6 +26,7 @@ from fenceline.model.host_access import (
     path_problem,
     project_files,
 )
+from fenceline.model.probes import unprobed_services
 from fenceline.model.project_files import with_all_sources
 from fenceline.model.provision_cache import (
     blank_form,
@@ -38,7 +39,6 @@ from fenceline.model.run_folder import run_file
 from fenceline.model.topology import Topology
 from fenceline.model.topology_errors import topology_errors_text
 from fenceline.model.topology_fields import TopologyFields
-from fenceline.model.unprobed import unprobed_services
 
 #: The folder of the shipped topologies.
 TOPOLOGY_DIR = shipped("topologies")

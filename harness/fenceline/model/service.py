@@ -270,6 +270,9 @@ class Service(Strict):
         exclude_if=lambda value: value is None,
         description="whether attach.yaml has a probe of its application; only Fenceline sets this, in a run",
     )
+    attached_probe: SingleLine | None = Field(
+        None, exclude_if=lambda value: value is None, description="that probe, for reports; only Fenceline sets this"
+    )
 
     @property
     def vip(self) -> Vip | None:

@@ -17,6 +17,7 @@ from fenceline.model.declared_daemons import AgentResource
 from fenceline.model.fencing import Fencing
 from fenceline.model.filesystems import CLUSTER_FILESYSTEMS
 from fenceline.model.guest import Guest
+from fenceline.model.hardware import HARDWARE, CpuCost, Hardware, HardwareName
 from fenceline.model.provision import Provision
 from fenceline.model.service import Filesystem, Service
 from fenceline.model.stack import STACKS, StackModel, default_stack
@@ -165,19 +166,28 @@ class TopologyFields(Strict):
             "which side must survive a split that either side could survive; serving: the side that runs the services"
         ),
     )
-    boot_time: Duration = Field(
-        0.0,
-        le=3600,
+    hardware: HardwareName = Field(
+        "server",
         description=(
-            "time from power-on until the guest executes, which is minutes on a real server; the first boot has no "
-            "delay"
+            "the profile that supplies boot_time, fencing.cut_time and cpu_cost. server: 30s, 1s, server; "
+            "virtual-machine: 0s, 0s, server"
         ),
     )
-    cpu_cost: Literal["free", "server"] = Field(
-        "free",
+    boot_time: Duration | None = Field(
+        None,
+        le=3600,
+        exclude_if=lambda seconds: seconds is None,
         description=(
-            "the time that CPU work takes in virtual time: free: almost none; server: as on a real server. Other "
-            "drivers ignore this"
+            "time from power-on until the guest executes, which is minutes on many servers; the first boot has no "
+            "delay; default: that of hardware"
+        ),
+    )
+    cpu_cost: CpuCost | None = Field(
+        None,
+        exclude_if=lambda cost: cost is None,
+        description=(
+            "the time that CPU work takes in virtual time: free: almost none; server: as on a real server; default: "
+            "that of hardware. Other drivers ignore this"
         ),
     )
     parallel_machines: bool | None = Field(
@@ -198,6 +208,22 @@ class TopologyFields(Strict):
         120.0, description="time within which a machine must answer once its guest executes"
     )
     form_deadline: Duration = Field(120.0, description="time within which the cluster must be healthy and answer")
+
+    @property
+    def timing(self) -> Hardware:
+        """The profile ``hardware``, with the settings that the topology states in place of its own."""
+        profile, cut_s = HARDWARE[self.hardware], self.fencing.cut_time
+        boot_s = profile.boot_s if self.boot_time is None else self.boot_time
+        return Hardware(boot_s, profile.cut_s if cut_s is None else cut_s, self.cpu_cost or profile.cpu_cost)
+
+    @property
+    def hardware_text(self) -> str:
+        """The name of the profile, and the settings that differ from it."""
+        profile, timing = HARDWARE[self.hardware], self.timing
+        changes = [f"boot_time {timing.boot_s:g}s"] * (timing.boot_s != profile.boot_s)
+        changes += [f"cut_time {timing.cut_s:g}s"] * (timing.cut_s != profile.cut_s)
+        changes += [f"cpu_cost {timing.cpu_cost}"] * (timing.cpu_cost != profile.cpu_cost)
+        return self.hardware + (f" with {', '.join(changes)}" if changes else "")
 
     def nodes_with(self, role: NodeRole) -> tuple[str, ...]:
         """Return the names of the machines with ``role``, in the order of the file."""

@@ -144,6 +144,11 @@ class Outage:
     time_scale: float = 1.0
     failed_share: float = 1.0
 
+    @property
+    def length_s(self) -> float:
+        """Its length in seconds, which is more than ``seconds`` for a degraded period."""
+        return self.seconds / self.failed_share if self.failed_share else 0.0
+
 
 @dataclass(frozen=True, slots=True)
 class Incident(Outage):
@@ -154,12 +159,19 @@ class Incident(Outage):
         faults: The titles of the faults, such as "hang on rs-01".
         read_s: The downtime of the reads alone, or None if no client read.
         write_s: The downtime of the writes alone, or None if no client wrote.
+        uncharged_s: The computing that virtual time left out. ``seconds`` is too low by up to this much.
     """
 
     outages: tuple[Outage, ...] = ()
     faults: tuple[str, ...] = ()
     read_s: float | None = None
     write_s: float | None = None
+    uncharged_s: float = 0.0
+
+    @property
+    def impaired_s(self) -> float:
+        """For how long any requests failed: the outages, and the whole length of the degraded periods."""
+        return sum(outage.length_s for outage in self.outages)
 
 
 def time_scale_text(time_scale: float) -> str:
@@ -179,6 +191,7 @@ class Judgement:
     incidents: tuple[Incident, ...] = ()
     figures: dict[str, Any] = field(default_factory=dict)
     not_tested: tuple[str, ...] = ()  # the topology's field of that name
+    conditions: tuple[str, ...] = ()  # the hardware, the clock and the probes, for every report
 
     @property
     def exemptions(self) -> list[tuple[str, ExemptionUse]]:

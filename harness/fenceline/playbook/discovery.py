@@ -70,7 +70,7 @@ def discover(cluster: ProvisionedCluster, progress: Progress) -> Discovery:
             "give the members the names of the machines, and other machines another role"
         )
     adopted = yaml.safe_load(project.files[f"topologies/{project.topology.name}.yaml"][0])
-    description = {key: adopted[key] for key in ("boot_time", "form_deadline", "fencing") if key in adopted}
+    description = {key: adopted[key] for key in ("form_deadline", "fencing") if key in adopted}
     description |= {"stack": _stack(blank, adopted["stack"], members()), "storage": _storage(blank, adopted)}
     machines = json.loads(blank.model_dump_json())
     with_storage = TopologyFields.model_validate(machines | {"storage": description["storage"]})

@@ -18,6 +18,7 @@ from fenceline.config.adopt.stubs import ADDRESS_PROBE_PORT
 from fenceline.core.terminal import one_line
 from fenceline.model.addressing import address, service_subnet, with_ipv6
 from fenceline.model.filesystems import CLUSTER_FILESYSTEMS
+from fenceline.model.probes import UNCONFIRMED
 from fenceline.model.storage import storage_kinds, storage_kinds_in
 from fenceline.model.topology_fields import TopologyFields
 from fenceline.playbook.inventory import free_service_addresses
@@ -218,7 +219,7 @@ class Services:
         entry = min(listening, key=lambda each: each["port"] not in _WEB_PORTS)
         scheme = holder.probe_scheme(vip or "localhost", entry["port"])
         is_http = scheme == "http" or entry["port"] == _WEB_PORTS[0] or (scheme is None and entry["port"] != 443)
-        entry["probe"] = {"http": "/"} if is_http else {"tcp": ""}
+        entry["probe"] = {"http": "/"} if is_http else {"tcp": UNCONFIRMED}
         if is_http and scheme != "http":
             self.warnings.append(
                 f"{name} does not answer GET / with the status 200: if it has another page, set "

@@ -162,7 +162,7 @@ class MachinePlan:
             folder,
             self.consoles / f"{node}.log",
             (*disks, *make_local_disks(topology, node, self.folder)),
-            topology.boot_time or self.driver.boot_time,
+            topology.timing.boot_s or self.driver.boot_time,
             self.images[node],
             settings.role == "storage",
             root,

@@ -5,7 +5,7 @@ from __future__ import annotations
 import hashlib
 from collections.abc import Sequence
 
-from fenceline.model.event import Event
+from fenceline.model.event import Event, Uncharged
 
 
 class TraceComparison:
@@ -27,7 +27,7 @@ class TraceComparison:
 
     def add_event(self, event: Event) -> None:
         """Add the next event. Events before the scenario's start and after the saved run's end are ignored."""
-        if (not self.count and event.kind != "scenario.begin") or self.count >= len(self._saved):
+        if isinstance(event, Uncharged) or (not self.count and event.kind != "scenario.begin") or self.is_complete:
             return
         line = event.to_json()
         self.events.append(event)

@@ -17,6 +17,7 @@ from fenceline.core.project import Project, ini_words
 from fenceline.core.trust import ALLOW_EXECUTABLE
 from fenceline.machines.drivers import DRIVERS, is_repeatable, repeatable_driver
 from fenceline.machines.image.guest_image import ensure_image
+from fenceline.model.event import repeatable_lines
 from fenceline.model.host_access import image_paths, is_inside, named_folders, path_problem, project_files
 from fenceline.model.load import TOPOLOGY_DIR, check_executable, check_paths, load_run_topology
 from fenceline.model.run_folder import (
@@ -63,7 +64,7 @@ def load_saved(folder: Path) -> SavedRun:
     try:
         check_hashes(folder)
         facts = read_run_facts(folder)
-        lines = tuple(read_run_file(folder, "events.jsonl", MAX_EVENT_LOG_BYTES).decode().splitlines())
+        lines = tuple(repeatable_lines(read_run_file(folder, "events.jsonl", MAX_EVENT_LOG_BYTES).decode()))
     except AlteredRunError:
         raise
     except (OSError, ValueError) as error:

@@ -47,6 +47,7 @@ class Row:
         manual_steps: What Fenceline did in an administrator's place.
         initial_conditions: The stopped resources, bans and the like with which the cluster counted as healthy.
         unmeasured: The services of an attached cluster that lacked a probe.
+        conditions: The hardware, the clock and the probes.
         has_power_loss: Whether the active node, or any node if none is active, lost its power.
     """
 
@@ -67,6 +68,7 @@ class Row:
     manual_steps: tuple[ManualStep, ...] = ()
     initial_conditions: tuple[str, ...] = ()
     unmeasured: tuple[str, ...] = ()
+    conditions: tuple[str, ...] = ()
     has_power_loss: bool = False
 
     @property
@@ -166,6 +168,7 @@ def read_row(folder: Path, diagnostics: dict[str, list[dict[str, Any]]]) -> Row 
         manual_steps=tuple(note for note in notes if isinstance(note, ManualStep)),
         initial_conditions=tuple(text for note in notes if isinstance(note, InitialState) for text in note.conditions),
         unmeasured=tuple(key for key, service in topology.services.items() if service.is_probed is False),
+        conditions=judgement.conditions,
         has_power_loss=_has_power_loss(History(events, topology)),
     )
 
@@ -198,6 +201,7 @@ def summary(adoption: dict[str, Any], rows: Sequence[Row], planned: int, live: L
         *_configuration_sentences(errors),
         *_administration_sentences(rows),
         *(_live_sentences(rows, live) if live else _coverage_sentences(adoption)),
+        *_conditions_sentences(rows),
     ]
 
 
@@ -260,6 +264,11 @@ def _live_sentences(rows: Sequence[Row], live: LiveRun) -> list[str]:
         *(text.format("; ".join(entries)) for text, entries in lists.items() if entries),
         *(text.format(count) for text, count in counts.items() if count),
     ]
+
+
+def _conditions_sentences(rows: Sequence[Row]) -> list[str]:
+    conditions = dict.fromkeys(text for row in rows for text in row.conditions)
+    return [f"Measured with {'; '.join(conditions)}."] if conditions else []
 
 
 def _coverage_sentences(adoption: dict[str, Any]) -> list[str]:

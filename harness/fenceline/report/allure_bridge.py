@@ -38,7 +38,7 @@ from fenceline.report.allure_metadata import GATE_CHECK, with_category, write_me
 from fenceline.report.allure_results import POINT, REPETITION, RUN_LABEL, merge_runs, read_results, run_folders
 from fenceline.report.attachments import LOGGER, attach_run_files, is_active
 from fenceline.report.stats import run_failover_time
-from fenceline.report.tables import failover_durations, worst_failover
+from fenceline.report.tables import conditions_text, failover_durations, worst_failover
 
 EXAMPLE = "_pytest_bdd_example"  # pytest-bdd's name for the row of an Examples table
 _TOPOLOGY = re.compile(r'topology "([^"]+)"')
@@ -67,6 +67,7 @@ def attach_run(folder: Path, judgement: Judgement, explanation: str = "") -> Non
             worst, services = worst_failover(judgement), {incident.service for incident in judgement.failovers}
             value = f"{time.text()} s" + (f" ({worst.service})" if worst and len(services) > 1 else "")
             result.parameters.append(Parameter(name="failover time", value=value, excluded=True))
+        result.parameters.append(Parameter(name="conditions", value=conditions_text(judgement), excluded=True))
         if explanation:
             allure.attach(explanation, "why", AttachmentType.TEXT)
         attach_run_files(Path(folder), judgement)

@@ -63,7 +63,13 @@ def outage_text(outage: Outage) -> str:
             else owners
         )
         return f"{when}{outage.service} did not come back: down for at least {outage.seconds:.2f} s{scale}{owners}"
-    return f"{when}{outage.service} was down for {outage.seconds:.2f} s ± {outage.plus_minus:.2f} s{scale}{owners}"
+    if isinstance(outage, Incident) and outage.uncharged_s > outage.plus_minus:
+        missing = f", plus up to {outage.uncharged_s:.1f} s of computing that the simulation left out"
+        return f"{when}{outage.service} was down for at least {outage.seconds:.2f} s{owners}{missing}"
+    text = f"{when}{outage.service} was down for {outage.seconds:.2f} s ± {outage.plus_minus:.2f} s{scale}{owners}"
+    if isinstance(outage, Incident) and outage.impaired_s > outage.seconds + outage.plus_minus:
+        text += f", and degraded for {outage.impaired_s:.1f} s in all"
+    return text
 
 
 def detail_text(incident: Incident) -> str:
@@ -75,7 +81,7 @@ def detail_text(incident: Incident) -> str:
     degraded = [outage for outage in incident.outages if outage.failed_share < 1]
     if (count := len(incident.outages) - len(degraded)) > 1:
         details.append(f"{count} outages")
-    if length_s := sum(period.seconds / period.failed_share for period in degraded):
+    if length_s := sum(period.length_s for period in degraded):
         share = sum(period.seconds for period in degraded) / length_s
         details.append(f"degraded: {100 * share:.3g} % of the requests failed for {length_s:.2f} s")
     return "; ".join(details)
@@ -192,6 +198,11 @@ def closing_text(judgement: Judgement) -> str:
             + (f", recovered {recovered_s:.1f} s after the faults were healed" if recovered_s is not None else "")
         )
     return "\n".join(filter(None, lines))
+
+
+def conditions_text(judgement: Judgement) -> str:
+    """Name the hardware, the clock and the probes in one line."""
+    return unwrapped("; ".join(judgement.conditions))
 
 
 def _redundancy_text(redundancy: dict | None) -> str:

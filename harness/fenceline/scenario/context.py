@@ -108,7 +108,8 @@ class ScenarioContext:
         self._cluster.waits.routed_replies(_CLIENT_TIMEOUT_S)
         self.run.start_captures(self._cluster)
         self._assign_roles(topology, service)
-        self.run.log.add(Ready(service=service, roles=self._roles, time_scale=self._cluster.clock.time_scale))
+        clock = self._cluster.clock
+        self.run.log.add(Ready(service=service, roles=self._roles, time_scale=clock.time_scale, clock=clock.name))
         self.windows.restart()
 
     def _assign_roles(self, topology: Topology, service: str) -> None:

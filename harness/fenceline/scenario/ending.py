@@ -242,7 +242,7 @@ def heal_and_recover(cluster: Cluster) -> bool:
     recovery = _Recovery(cluster)
     start_s = log.clock.now()
     topology = cluster.topology
-    boot_s = topology.boot_time + topology.boot_deadline
+    boot_s = topology.timing.boot_s + topology.boot_deadline
     # A real server may take ten minutes to boot, which is too long to wait without need.
     within = topology.form_deadline + (0 if topology.attached else boot_s)
     recovery.wait(within)

@@ -29,13 +29,16 @@ from fenceline.judge.verdict import judge, judgement_to_json
 from fenceline.machines.drivers import DRIVERS
 from fenceline.machines.image.guest_image import find_any_image, find_image, required_key
 from fenceline.machines.kinds import CompilesKernel
+from fenceline.machines.protocol import MeasuresComputing
 from fenceline.model.event import (
     LOG_VERSION,
     Event,
     FailedFirstStart,
     HarnessFailure,
+    Ready,
     ScenarioBegin,
     ScenarioEnd,
+    events_of,
     trace_hash,
 )
 from fenceline.model.host_access import project_files
@@ -292,6 +295,11 @@ class Run:
         """
         if is_full(self.folder):  # consoles and captures lose data without an error
             self.broken(DiskFullError(self.folder))
+        if isinstance(clock := self.log.clock, MeasuresComputing):
+            measured, clock.uncharged = clock.uncharged, []
+            ready = events_of(Ready, self.log.events())
+            for event in (event for event in measured if ready and event.t_ns > ready[0].t_ns):
+                self.log.add(event)
         self.log.add(ScenarioEnd(hashed=True))
         assert self.topology is not None
         with uninterrupted():

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import re
 import subprocess
+from types import SimpleNamespace
 
 import pytest
 
@@ -12,6 +13,7 @@ from fenceline.guest.seed import SeedDisk
 from fenceline.model.load import load_topology, parse_topology
 from fenceline.storage.iscsi import clustered_lvm
 from fenceline.storage.iscsi import target as iscsi
+from fenceline.storage.iscsi.kind import IscsiKind
 from fenceline.storage.mounting import mount_of
 from tests.checks import assert_shell
 from tests.model.sample import raw
@@ -170,3 +172,19 @@ def test_clustered_lvm_mounts_the_logical_volume(clustered):
     seed = SeedDisk()
     clustered_lvm.seed_node(load_topology("gfs2-iscsi"), seed)
     assert not seed.setup
+
+
+@pytest.mark.parametrize("is_attached", [False, True])
+def test_a_member_without_a_session_is_no_standby(two_luns, is_attached):
+    logged_in = {"rs-01"}
+    cluster = SimpleNamespace(
+        topology=two_luns.model_copy(update={"attached": is_attached}),
+        has_storage_everywhere=False,
+        session=lambda node: SimpleNamespace(run=lambda *_, **__: SimpleNamespace(ok=node in logged_in)),
+    )
+    problems = ["rs-02 has no iSCSI session, so it cannot take over"]
+    assert IscsiKind().health_problems(cluster) == ([] if is_attached else problems)  # it may log in on demand
+    logged_in.add("rs-02")
+    assert IscsiKind().health_problems(cluster) == []
+    logged_in.remove("rs-02")
+    assert IscsiKind().health_problems(cluster) == problems

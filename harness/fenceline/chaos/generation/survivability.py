@@ -72,7 +72,7 @@ class Survivability:
         takes_node_down = any(
             impact.lost or impact.left or impact.ineligible or self.victims(impact) for impact in impacts
         )
-        return end_s + (self.topology.boot_time + REJOIN_S if takes_node_down else SETTLE_S)
+        return end_s + (self.topology.timing.boot_s + REJOIN_S if takes_node_down else SETTLE_S)
 
     def outcomes(self, impact: Impact) -> tuple[Impact, ...]:
         """Return the possible results of ``impact``: itself, and itself plus each fencing that it justifies.

@@ -216,7 +216,7 @@ def _since(words: str) -> str:
 
 def _recovery_deadline_s(topology: Topology, budget: float) -> int:
     """Return the seconds within which a cluster must recover when its nodes have to boot."""
-    return math.ceil(topology.boot_time + (topology.boot_deadline + topology.form_deadline) / 2 + budget)
+    return math.ceil(topology.timing.boot_s + (topology.boot_deadline + topology.form_deadline) / 2 + budget)
 
 
 def _without_probes(scenario: Scenario, name: str, budget: float) -> Scenario:

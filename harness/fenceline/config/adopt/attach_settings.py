@@ -170,9 +170,8 @@ class _Mapper:
             return entry
         servers, host = [holder] if vip else self._members.values(), vip or EACH_NODE
         scheme, *others = {server.probe_scheme(vip or "localhost", port) for server in servers}
-        if scheme and not others:
-            path = "" if scheme == "tcp" else "/"
-            entry["probe"] = f"{scheme}://{f'[{host}]' if ':' in host else host}:{port}{path}"
+        if scheme in ("http", "https") and not others:  # only the user may choose a probe that just connects
+            entry["probe"] = f"{scheme}://{f'[{host}]' if ':' in host else host}:{port}/"
         if listener is None:
             return entry
         is_managed = self._topology.stack.manages_resources

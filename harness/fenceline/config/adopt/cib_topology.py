@@ -38,7 +38,6 @@ from fenceline.config.formats.xml_tree import Element
 from fenceline.config.lint import changes
 from fenceline.config.lint.diagnostic import SHOWN_BY_REJOIN, Diagnostic
 from fenceline.config.source.agent_catalog import (
-    BOOT_TIME_S,
     CLUSTER_FILESYSTEMS,
     GUEST_AGENTS,
     NFS_SERVERS,
@@ -51,6 +50,7 @@ from fenceline.config.source.source_config import SourceConfig
 from fenceline.core.errors import FencelineError
 from fenceline.daemons.nfs_server import NFS_SETUP
 from fenceline.model.addressing import address
+from fenceline.model.hardware import HARDWARE
 from fenceline.model.topology import Topology
 from fenceline.model.units import format_duration
 from fenceline.stacks.state import ClusterState
@@ -120,11 +120,10 @@ class CibTopology:
             "name": identifier(name, "adopted"),
             "description": "adopted from " + ", ".join(file.name for file in config.files)[:200],
         }
-        self.raw["boot_time"] = format_duration(BOOT_TIME_S)
         self._add_question(
             self.cib.source.name,
             "How long does a server take from power-on until its kernel runs?",
-            f"{BOOT_TIME_S:g} s (boot_time)",
+            f"{HARDWARE['server'].boot_s:g} s (boot_time)",
         )
         self._add_services()
         if not (services := self._services):

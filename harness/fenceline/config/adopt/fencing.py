@@ -8,7 +8,6 @@ from typing import Any
 from fenceline.config.adopt.dispositions import Dispositions
 from fenceline.config.formats.cib.fencing import is_sbd
 from fenceline.config.formats.cib.view import Cib
-from fenceline.config.source.agent_catalog import POWER_OFF_DELAY_S
 from fenceline.config.source.fence_devices import (
     NON_ISOLATING_AGENTS,
     RESERVATION_AGENTS,
@@ -64,8 +63,6 @@ class Fencing:
             fencing["method"] = "scsi"
         elif uses_sbd(self._cib):
             fencing |= {"method": "sbd", "sbd": self._sbd(), "action": "reboot"}
-        else:
-            fencing["cut_time"] = format_duration(POWER_OFF_DELAY_S)
         if delay_s := self._other_delays_s(has_node_delays="delay" in fencing):
             fencing["delay_max"] = format_duration(delay_s)
         if _is_diskless(self._cib):  # Pacemaker raises a shorter stonith-timeout in the same way.

@@ -19,7 +19,6 @@ from fenceline.config.convert.members import Members
 from fenceline.config.convert.validation import validate_topology
 from fenceline.config.formats.names import identifier
 from fenceline.config.formats.patroni import dynamic_settings, parse_patroni, patroni_timeout_s, section
-from fenceline.config.source.agent_catalog import BOOT_TIME_S
 from fenceline.config.source.failover_budget import failover_budget
 from fenceline.config.source.input_files import InputFile
 from fenceline.config.source.source_config import SourceConfig
@@ -65,7 +64,6 @@ def adopt_patroni(
     raw = {
         "name": identifier(name, "adopted"),
         "description": "adopted from " + ", ".join(file.name for file in config.files)[:200],
-        "boot_time": format_duration(BOOT_TIME_S),
         "form_deadline": format_duration(180 + 2 * limits.total),
         "nodes": {machine: {} for machine in machines},
         "networks": {

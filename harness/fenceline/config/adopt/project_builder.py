@@ -43,8 +43,8 @@ from fenceline.core.errors import FencelineError
 from fenceline.core.masking import mask
 from fenceline.core.project import CONFIG_FOLDER
 from fenceline.core.terminal import one_line
+from fenceline.model.probes import unprobed_services
 from fenceline.model.topology import Topology
-from fenceline.model.unprobed import unprobed_services
 from fenceline.stacks.state import ClusterState
 
 _PYTEST_INI = """\

@@ -58,11 +58,6 @@ START_TIMES_S: dict[str, float] = {
     "ocf:heartbeat:lvmlockd": 2,
     "ocf:pacemaker:booth-site": 2,
 }
-#: The shortest realistic time from power-on until a server's kernel runs. A virtual machine that is back within seconds
-#: of being fenced would get its services back before another node took them, which no real server does.
-BOOT_TIME_S = 30.0
-#: How long a server keeps running after its BMC accepts a power-off. This delay lets both nodes of a fence race die.
-POWER_OFF_DELAY_S = 1.0
 #: For agents that are not in ``START_TIMES_S``.
 DEFAULT_START_TIME_S = 8.0
 #: Agents of virtual machines and containers. Each guest has its own address.

@@ -35,6 +35,8 @@ _SPARE_MEMORY_PERCENT = 50.0  # memory that a machine can spare while it runs a 
 class Load(TimeLimited, HasEffect, OnNode):
     """Base class of faults that run a load. A node has only one at a time."""
 
+    is_load: ClassVar[bool] = True
+
     def claims(self, topology: Topology) -> frozenset[Claim]:
         return frozenset({guest_claim("the load", self.node, ends_with_power=True)})
 

@@ -14,7 +14,7 @@ from fenceline.judge.timeline.causes import COMMAND
 from fenceline.judge.timeline.downtime import RECOVERED_AFTER_NS, STEADY_NS, UNSTEADY_SHARE, steady_ns
 from fenceline.judge.timeline.fault_records import fault_records
 from fenceline.judge.timeline.history import History, first, first_ns
-from fenceline.judge.timeline.host_load import host_delay_s
+from fenceline.judge.timeline.host_load import host_delay_s, uncharged_s
 from fenceline.judge.timeline.impairment import impact_at
 from fenceline.judge.timeline.incidents import incidents
 from fenceline.judge.timeline.intervals import FOREVER, Span, to_ns
@@ -143,12 +143,12 @@ def _unless_relapsed(history: History, window: Expectation, service: str, seen: 
 def _quick_reboot_hint(history: History, window: Expectation, service: str) -> str:
     """Return a hint if the service is back on a node that rebooted before it could fail over; otherwise ""."""
     last = _last_reply(history, service, window.t_ns)
-    if last is None or last.sender is None or history.topology.boot_time:
+    if last is None or last.sender is None or history.topology.timing.boot_s:
         return ""
     for boot in history.boots(last.sender, Span(window.since_ns, last.t_ns)):
         return (
             f"it runs on {last.sender}, which started again at {history.at(boot.t_ns)}. These machines boot in "
-            "seconds, whereas servers take minutes: set boot_time: 30s in the topology to delay them"
+            "seconds, whereas servers take minutes: set hardware: server in the topology to delay them"
         )
     return ""
 
@@ -407,12 +407,16 @@ def _interruptions(history: History, window: Expectation, service: str) -> Itera
 
 
 @predicate("downtime at most", Mode.ALWAYS, Watch.REST, Harm.DOWNTIME, ends_phase=True)
-def downtime_at_most(history: History, window: Expectation, service: str, limit_s: float) -> Observation:
+def downtime_at_most(
+    history: History, window: Expectation, service: str, limit_s: float, is_weighted: bool = True
+) -> Observation:
     """No incident has a longer failover time, in the whole run unless the step names its start.
 
-    A late failback adds to an incident, unless another action came first.
+    A late failback adds to an incident, unless another action came first. Unless `is_weighted`, a degraded period
+    counts with its whole length.
     """
-    seen = Observation(f"{service} down for at most {limit_s:g} s")
+    state = "down" if is_weighted else "down or degraded"
+    seen = Observation(f"{service} {state} for at most {limit_s:g} s")
     if not serves_clients(history.topology.services[service]):
         return replace(seen, doubt="no client can probe it, so its downtime is unknown: give it a port or a probe")
     later = Span(window.t_ns + 1, first_ns(history.of(Healing)) - 1)
@@ -422,14 +426,18 @@ def downtime_at_most(history: History, window: Expectation, service: str, limit_
     for incident in incidents(history, service):
         outages = [outage for outage in incident.outages if outage.start_ns < end_ns and not outage.healing]
         outages = [each for each in outages if not window.is_named or (each.end_ns or FOREVER) > window.since_ns]
-        if (seconds := sum(outage.seconds for outage in outages)) > limit_s:
+        if (seconds := sum(each.seconds if is_weighted else each.length_s for each in outages)) > limit_s:
             downtime = f"{'at least ' * (not outages[-1].end_ns)}{seconds:.2f} s"
-            detail = f"{service} was down for {downtime}, at most {limit_s:g} s were allowed"
+            detail = f"{service} was {state} for {downtime}, at most {limit_s:g} s were allowed"
             return Observation(seen.what, window.t_ns, detail)
+        if (missing_s := uncharged_s(history, *map(history.span_of, outages))) > limit_s - seconds:
+            doubt = f"it was {state} for {seconds:.2f} s, and the simulation left out {missing_s:.1f} s of computing"
+            seen = replace(seen, doubt=doubt)
         for outage in (outage for outage in outages if outage.start_ns < window.t_ns):
             last_ns = outage.start_ns + 2 * to_ns(limit_s) + _DOWNTIME_MARGIN_NS
             seen = replace(seen, watch_ns=min((outage.end_ns or FOREVER) + RECOVERED_AFTER_NS, last_ns))
-            if (outage.end_ns or FOREVER) > window.t_ns and outage.failed_share >= UNSTEADY_SHARE:
+            is_relevant = outage.failed_share >= UNSTEADY_SHARE or not is_weighted
+            if is_relevant and (outage.end_ns or FOREVER) > window.t_ns:
                 seen = replace(seen, doubt="requests still failed when the step ended")
     return seen
 

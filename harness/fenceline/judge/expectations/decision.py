@@ -2,10 +2,11 @@
 
 from __future__ import annotations
 
+import math
 from dataclasses import dataclass
 
 from fenceline.core.clock import SECOND
-from fenceline.judge.check_results import Tally, judge_duration
+from fenceline.judge.check_results import Tally, judge_objective
 from fenceline.judge.exemptions.downtime import counted_downtime
 from fenceline.judge.expectations.predicates import PREDICATES, Mode, Observation
 from fenceline.judge.timeline.history import History, first, once_per_run
@@ -48,10 +49,12 @@ def decide(history: History, expectation: Expectation) -> Outcome:
     origin += f", counting the {earlier.seconds:.1f} s that it was down before" if earlier else ""
     seconds = taken.seconds + earlier.seconds
     if seen.at_ns is not None and (expectation.seconds is None or seconds <= expectation.seconds):
-        return Outcome(Verdict.PASS, f"{seen.what}: {seconds:.2f} s after {origin}", seen)
+        allowed_s = math.inf if expectation.seconds is None else expectation.seconds
+        verdict, remark = judge_objective(history, [*earlier, taken], allowed_s)
+        return Outcome(verdict, f"{seen.what}: {seconds:.2f} s after {origin}{remark}", seen)
     if expectation.seconds is None:
         return Outcome(Verdict.FAIL, f"expected {seen.what}{detail} ({taken.seconds:.1f} s after {origin})", seen)
-    verdict, remark = judge_duration(history, [*earlier, taken], expectation.seconds, seen.error_ns / SECOND)
+    verdict, remark = judge_objective(history, [*earlier, taken], expectation.seconds, seen.error_ns / SECOND)
     message = f"{seen.what}: not within {expectation.seconds:g} s of {origin}"
     message += "" if seen.at_ns is None else f", but after {seconds:.1f} s"
     message += remark + detail + hint

@@ -10,10 +10,21 @@ from collections.abc import Iterable, Iterator
 from itertools import chain, pairwise
 
 from fenceline.core.clock import SECOND
-from fenceline.judge.timeline.history import History
+from fenceline.judge.timeline.fault_records import fault_records
+from fenceline.judge.timeline.history import History, once_per_run
 from fenceline.judge.timeline.intervals import Span, to_ns
 from fenceline.model.common_impacts import MONITOR_TIMEOUT_S
-from fenceline.model.event import AgentStart, Event, HostWait, PoweredOff, PoweredOn, ResourceAction, Tick, events_of
+from fenceline.model.event import (
+    AgentStart,
+    Event,
+    HostWait,
+    PoweredOff,
+    PoweredOn,
+    ResourceAction,
+    Tick,
+    Uncharged,
+    events_of,
+)
 
 #: A shorter delay by the host is not mentioned in the reason for a verdict.
 NEGLIGIBLE_S = 0.05
@@ -35,6 +46,29 @@ def host_delay_s(events: Iterable[Event], *spans: Span) -> float:
         if isinstance(sample, HostWait)
         for span in spans
     )
+
+
+@once_per_run
+def uncharged(history: History) -> list[Uncharged]:
+    """Return the computing that virtual time left out, except on a node that a fault keeps busy.
+
+    Such a load computes until its clock says that it is over, so no time is missing.
+    """
+    loads = [record for record in fault_records(history) if record.begin.is_load]
+
+    def is_load(sample: Uncharged) -> bool:
+        period = _period(sample).widened(SECOND)
+        return any(sample.node in load.begin.targets and load.span.overlaps(period) for load in loads)
+
+    return [sample for sample in history.of(Uncharged) if not is_load(sample)]
+
+
+def uncharged_s(history: History, *spans: Span) -> float:
+    """Return the most seconds that ``spans`` may lack, because machines computed without virtual time passing.
+
+    The machines may have waited for each other, so their seconds add up.
+    """
+    return sum(each.seconds for each in uncharged(history) if any(map(_period(each).overlaps, spans)))
 
 
 def longest_starvation_s(history: History, node: str, span: Span) -> float:
@@ -79,7 +113,7 @@ def starvation_remark(history: History, at_ns: int) -> str:
     return ""
 
 
-def _period(sample: HostWait) -> Span:
+def _period(sample: HostWait | Uncharged) -> Span:
     return Span(sample.t_ns - to_ns(sample.period_s), sample.t_ns)
 
 

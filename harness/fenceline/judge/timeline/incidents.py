@@ -9,6 +9,7 @@ from itertools import groupby
 from fenceline.judge.timeline.downtime import downtime
 from fenceline.judge.timeline.fault_records import FaultRecord, fault_records
 from fenceline.judge.timeline.history import History, once_per_run
+from fenceline.judge.timeline.host_load import uncharged_s
 from fenceline.judge.timeline.intervals import IntervalSet, Span
 from fenceline.judge.timeline.outages import service_outages
 from fenceline.judge.timeline.requests import DIRECT, WRITES, requests_of
@@ -77,6 +78,7 @@ def _incident(history: History, outages: tuple[Outage, ...], faults: list[FaultR
         faults=tuple(record.title for record in faults if record.span.start_ns <= span.end_ns),
         read_s=alone_s(DIRECT),
         write_s=alone_s(WRITES),
+        uncharged_s=round(uncharged_s(history, *map(history.span_of, outages)), 3),
     )
 
 

@@ -25,6 +25,7 @@ from fenceline.core.poller import Poller
 from fenceline.host.process import pin_to_one_cpu, spare_cpus
 from fenceline.machines.virtual.calendar import Calendar
 from fenceline.machines.virtual.network.switch import LATENCY
+from fenceline.model.event import Uncharged
 
 #: The time of day that guests see when any simulation begins, in ns since 1970: 2027-01-15 08:00 UTC.
 EPOCH = 1_800_000_000_000_000_000
@@ -101,6 +102,7 @@ class VirtualClock:
         self, seed: int = 0, epoch: int = EPOCH, make_poller: Callable[[VirtualClock], Poller] | None = None
     ) -> None:
         self.seed = seed
+        self.uncharged: list[Uncharged] = []  # see ``protocol.MeasuresComputing``
         self._random_calls: Counter[str] = Counter()
         self._make_poller = make_poller
         self.calendar = Calendar(epoch=epoch, seed=seed)

@@ -28,6 +28,7 @@ from fenceline.machines.virtual.network.nic import NetworkCard
 from fenceline.machines.virtual.seeded_random import kernel_seed, seeded_library
 from fenceline.machines.virtual.time_travel import TimeTravelClient
 from fenceline.machines.virtual.work_costs import PROFILES
+from fenceline.model.event import Uncharged
 
 if TYPE_CHECKING:
     from fenceline.machines.virtual.network.fabric import VirtualFabric
@@ -95,7 +96,7 @@ class VirtualMachine(MachineBase):
             self.spec.console,
             devices,
             self.spec.memory,
-            work=PROFILES[fabric.topology.cpu_cost],
+            work=PROFILES[fabric.topology.timing.cpu_cost],
         )
 
     @property
@@ -130,6 +131,12 @@ class VirtualMachine(MachineBase):
         self.emit("power.on", stamp_ns)
         self._poll_watchdog(self._boot_count)
 
+    def _note_uncharged(self) -> None:
+        if self._kernel.meter and (seconds := self._kernel.meter.take_uncharged_s()):
+            period_s, now_ns = _WATCHDOG_POLL_NS / SECOND, self._clock.now_ns()
+            event = Uncharged(t_ns=now_ns, node=self.name, period_s=period_s, seconds=round(seconds, 3))
+            self._clock.uncharged.append(event)
+
     def _note_in_journal(self) -> None:
         if (pid := self._kernel.pid) is not None:
             with uninterrupted():
@@ -153,6 +160,7 @@ class VirtualMachine(MachineBase):
         """
         if boot != self._boot_count or self._kernel.client is None:
             return
+        self._note_uncharged()  # here, because a job of its own would only double the calendar's steps
         assert self._console_tail is not None
         fired = self._console_tail.contains(SOFTDOG_MESSAGE)
         if fired and had_fired:

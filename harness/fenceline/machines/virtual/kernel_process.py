@@ -18,6 +18,7 @@ from fenceline.machines.virtual.calendar import Calendar
 from fenceline.machines.virtual.devices.disk import Disk
 from fenceline.machines.virtual.devices.vhost import Device
 from fenceline.machines.virtual.time_travel import TimeTravelClient, shared_file
+from fenceline.machines.virtual.uncharged import ComputeMeter
 from fenceline.machines.virtual.work_costs import PROFILES, WorkCosts
 
 
@@ -93,6 +94,7 @@ class KernelProcess:
         self.arguments = work.arguments()
         self.slowness = 1.0
         self.client: TimeTravelClient | None = None
+        self.meter: ComputeMeter | None = None  # of the latest boot
         self._process: _BootedKernel | _ForkedKernel | None = None
         for device in self.devices:
             device.plug_into(number)
@@ -191,8 +193,9 @@ class KernelProcess:
         self.client = self.calendar.start(
             self.number, self.name, on_disconnect, lambda: child.poll() is None, self.slowness
         )
-        _watch_cpu_time(self.client, self._process.kernel_pid)
-        if not self.client.is_alive:
+        if self.client.is_alive:
+            self._watch_cpu_time(self.client, self._process.kernel_pid)
+        else:
             self.client = None
 
     def leave_template(self, folder: Path, console: Path) -> None:
@@ -227,8 +230,13 @@ class KernelProcess:
             self.calendar.unwatch(client.connection)
             pid = client.fork(memory, descriptors)
         self.calendar.watch(client.connection, client.receive, self.number)
-        _watch_cpu_time(client, pid)
+        self._watch_cpu_time(client, pid)
         return _ForkedKernel(pid, status)
+
+    def _watch_cpu_time(self, client: TimeTravelClient, kernel_pid: int) -> None:
+        # Under seccomp, each address space of the guest is a child of the kernel's process.
+        client.processes = lambda: [kernel_pid, *process.children(kernel_pid)]
+        self.meter = ComputeMeter(client, kernel_pid)
 
     def slow(self, slowness: float) -> None:
         """Make all work take ``slowness`` times as long. The setting survives power cycles."""
@@ -268,8 +276,3 @@ class KernelProcess:
     def disks(self) -> list[Disk]:
         """Return its disks in order."""
         return [device for device in self.devices if isinstance(device, Disk)]
-
-
-def _watch_cpu_time(client: TimeTravelClient, kernel_pid: int) -> None:
-    # Under seccomp, each address space of the guest is a child of the kernel's process.
-    client.processes = lambda: [kernel_pid, *process.children(kernel_pid)]

@@ -33,6 +33,7 @@ _FLAGS_WORD = (_HEADER_BYTES + _CLIENT_BYTES * _KERNEL) // 8
 _REQUESTED_TIME_WORD = _FLAGS_WORD + 1
 _SLOWNESS_WORD = _FLAGS_WORD + 8  # the factor of ``slow`` in thousandths; 0 means 1000 (kernel/patches/0001)
 BUSY_UNTIL_WORD = _FLAGS_WORD + 9  # the time until which a busy machine may run (kernel/patches/0012)
+_CHARGED_WORD = _FLAGS_WORD + 10  # the sum of all charges for work (kernel/patches/0022)
 _WANTS_RUN = 1 << 32  # UM_TIMETRAVEL_SCHEDSHM_FLAGS_REQ_RUN in the word of capabilities and flags
 _CAN_SHARE = 1  # UM_TIMETRAVEL_SCHEDSHM_CAP_TIME_SHARE
 NEVER = 1 << 62  # later than any event; a machine that sleeps without a timer requests 2**63 - 1
@@ -122,6 +123,11 @@ class TimeTravelClient:
         if self.is_paused or not words[_FLAGS_WORD] & _WANTS_RUN:
             return NEVER
         return max(words[_REQUESTED_TIME_WORD], self.earliest)
+
+    @property
+    def charged_ns(self) -> int:
+        """The virtual time that its work has cost since it started."""
+        return self.words[_CHARGED_WORD]
 
     def slow(self, slowness: float) -> None:
         """Make all further work of the machine take ``slowness`` times the normal virtual time."""

@@ -10,7 +10,15 @@ from fenceline.report.explanation.account import Account, explain
 from fenceline.report.explanation.commands import next_commands
 from fenceline.report.explanation.links import VIOLATION
 from fenceline.report.run_record import RunRecord
-from fenceline.report.tables import TEXT_WIDTH, downtime_text, exemptions_text, lead_text, results_table_text, unwrapped
+from fenceline.report.tables import (
+    TEXT_WIDTH,
+    conditions_text,
+    downtime_text,
+    exemptions_text,
+    lead_text,
+    results_table_text,
+    unwrapped,
+)
 
 _MAX_LOG_LINE_LENGTH = 200
 
@@ -23,7 +31,7 @@ def failure_text(run: RunRecord) -> str:
     has_details = judgement.verdict is not Verdict.INVALID or not run.history.has("start.failed")
     details = [
         results_table_text(_without_repetitions(judgement, opening)),
-        "\n".join(filter(None, (downtime_text(judgement), exemptions_text(judgement)))),
+        "\n".join(filter(None, (downtime_text(judgement), exemptions_text(judgement), conditions_text(judgement)))),
     ]
     parts = [
         f"{judgement.verdict}: {opening}",

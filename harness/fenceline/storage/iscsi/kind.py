@@ -165,7 +165,7 @@ class IscsiKind(StorageKind):
         return WireProtocol(target.PORT, wire.Stream, written_disk)
 
     def health_problems(self, cluster: Any) -> list[str]:
-        """Return a problem for each member that lacks a path, or was fenced from a LUN and has not been unfenced."""
+        """Return a problem for each member that lacks a session or a path, or is still fenced from a LUN."""
         from fenceline.storage.iscsi.multipath import PATHS_COMMAND, path_problems
 
         topology = cluster.topology
@@ -176,13 +176,24 @@ class IscsiKind(StorageKind):
                 for node in topology.cluster_nodes
             }
             return [problem for node, result in results.items() for problem in path_problems(node, result.out, paths)]
+        problems = self._session_problems(cluster)
         if SCSI not in cluster.topology.fencing.devices:
-            return []
+            return problems
         host = self.host(cluster.topology)
-        return [
+        return problems + [
             f"{node} may not write to the LUN {lun}: its key is not registered"
             for node, lun in cluster.agents.locked_out_nodes(host)
         ]
+
+    def _session_problems(self, cluster: Any) -> list[str]:
+        command, topology = "grep -qx LOGGED_IN /sys/class/iscsi_session/*/state", cluster.topology
+        results = {node: cluster.session(node).run(command, within=20, check=False) for node in topology.cluster_nodes}
+        lacking = [node for node, result in results.items() if not result.ok]
+        # The user's own cluster may log in only where the service runs, or reach its disks in another way.
+        is_ours = not (topology.attached or topology.provision)
+        cluster.has_storage_everywhere |= is_ours or not lacking
+        text = "{} has no iSCSI session, so it cannot take over"
+        return [text.format(node) for node in lacking] if cluster.has_storage_everywhere else []
 
 
 STORAGE.register(IscsiKind.name, IscsiKind())

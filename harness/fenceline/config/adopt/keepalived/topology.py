@@ -25,7 +25,6 @@ from fenceline.config.formats.cib.values import parse_seconds
 from fenceline.config.formats.cib.view import Cib
 from fenceline.config.formats.keepalived.vrrp import VrrpInstance
 from fenceline.config.formats.names import identifier
-from fenceline.config.source.agent_catalog import BOOT_TIME_S
 from fenceline.config.source.failover_budget import failover_budget, slowest_check_s
 from fenceline.config.source.source_config import SourceConfig
 from fenceline.core.errors import FencelineError
@@ -116,7 +115,6 @@ class _Builder:
         raw = {
             "name": identifier(name, "adopted"),
             "description": "adopted from " + ", ".join(file.name for file in self._input.files)[:200],
-            "boot_time": format_duration(BOOT_TIME_S),
             "nodes": self._nodes,
             "networks": networks,
             "stack": self._stack(),

@@ -7,6 +7,7 @@ from dataclasses import dataclass
 
 from fenceline.config.adopt.software.recipe import SITE_SETTING, Recipe, Site, removed
 from fenceline.config.adopt.supplied import Supplied, disabled
+from fenceline.model.probes import UNCONFIRMED
 
 
 @dataclass(frozen=True, slots=True)
@@ -72,7 +73,7 @@ def server(site: Site) -> Recipe:
     name = site.resource.type.removesuffix(".service")
     known = next(known for known in _SERVERS if re.fullmatch(known.names, name))
     # Most of these servers start a process for each connection, so the usual 125 probes a second would overload them.
-    probe = {"probe": {"tcp": ""}, "probe_interval": "250ms"}
+    probe = {"probe": {"tcp": UNCONFIRMED}, "probe_interval": "250ms"}
     edits = disabled(_SITE_SETTINGS, SITE_SETTING), site.listening_edit("(inet_)?interfaces|listen(_address)?")
     files = site.files(rf"(^|/){re.escape(known.file.rpartition('/')[2])}$")
     return Recipe(

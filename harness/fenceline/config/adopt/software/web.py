@@ -13,6 +13,7 @@ from fenceline.config.adopt.supplied import Edit, Supplied, disabled
 from fenceline.config.formats.names import identifier
 from fenceline.config.lint.haproxy.proxies import Section, sections
 from fenceline.config.source.input_files import InputFile
+from fenceline.model.probes import UNCONFIRMED
 
 _HOSTNAME = '"$(cat /etc/hostname)"'
 #: ``with_throwaway_keys`` fills it in.
@@ -271,7 +272,7 @@ def _forwards_all(section: Section) -> bool:
 
 
 def _entry(process: str, port: int, is_plain_http: bool) -> dict[str, object]:
-    return {"port": port, "process": process, "probe": {"http": "/"} if is_plain_http else {"tcp": ""}}
+    return {"port": port, "process": process, "probe": {"http": "/"} if is_plain_http else {"tcp": UNCONFIRMED}}
 
 
 def _certificates(site: Site, paths: Sequence[str]) -> dict[str, str]:

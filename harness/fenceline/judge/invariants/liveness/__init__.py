@@ -9,7 +9,7 @@ from dataclasses import replace
 from itertools import islice
 
 from fenceline.core.clock import SECOND
-from fenceline.judge.check_results import Tally, judge_duration
+from fenceline.judge.check_results import Tally, judge_objective
 from fenceline.judge.exemptions.downtime import budget_s, counted_downtime
 from fenceline.judge.exemptions.scenario import split_expected
 from fenceline.judge.invariants.liveness.unexplained import judge_each_node, judge_unexplained_outages
@@ -17,13 +17,14 @@ from fenceline.judge.registry import invariant
 from fenceline.judge.timeline.fencings import fencing_outcome
 from fenceline.judge.timeline.history import History
 from fenceline.judge.timeline.incidents import incidents, incidents_of
-from fenceline.judge.timeline.intervals import Span
+from fenceline.judge.timeline.intervals import FOREVER, Span
 from fenceline.judge.timeline.node_states import OFF
 from fenceline.judge.timeline.outages import ownership_outages, service_outages
 from fenceline.judge.timeline.requests import availability_requests
 from fenceline.judge.timeline.resources import ownership_keys, serves_clients
 from fenceline.judge.timeline.views import current_views
 from fenceline.model.event import ConsideredFenced, View
+from fenceline.model.probes import has_fallback_probe
 from fenceline.model.verdict import CheckResult, Harm, Incident, Verdict
 
 #: If the last request to a service ended longer than this before the end, its final state is unknown.
@@ -65,6 +66,12 @@ def _judge_probed(history: History, tally: Tally, name: str) -> None:
     judge_unexplained_outages(history, tally, split_expected(history, service_outages(history, name))[0])
     if history.topology.services[name].active == "all":
         judge_each_node(history, tally, name)
+    if has_fallback_probe(history.topology.services[name]) and history.first_fault_ns < FOREVER:
+        reason = (
+            f"clients only connect to {name}, so its downtime is a lower bound: give its application a probe that "
+            'reads a reply, or accept this one with `probe: {tcp: ""}`'
+        )
+        tally.add(Verdict.UNKNOWN, history.end_ns, reason, service=name)
     last_ns = max((request.t_ns for request in availability_requests(history, name)), default=history.start_ns)
     if (unobserved := Span(last_ns, history.end_ns)).length_ns > _FRESH_NS:
         reason = f"it is unknown whether {name} answered at the end: the last request ended at {history.at(last_ns)}"
@@ -91,7 +98,7 @@ def _judge_incidents(history: History, tally: Tally, seen: list[Incident], sympt
         name, span, allowed_s = incident.service, history.span_of(incident), budget_s(history, incident)
         counted = counted_downtime(history, incident)
         exempt = f"{incident.seconds - counted.seconds:.3f} s are exempt" if tally.use(counted.uses) else ""
-        verdict, remark = judge_duration(history, counted.spans, allowed_s, counted.error_s, counted.undecided_s)
+        verdict, remark = judge_objective(history, counted.spans, allowed_s, counted.error_s, counted.undecided_s)
         if verdict is Verdict.UNKNOWN and counted.undecided_faults:
             remark += f" ({', '.join(counted.undecided_faults)})"
         if verdict is Verdict.PASS and counted.is_growing:

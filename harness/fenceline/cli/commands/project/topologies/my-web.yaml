@@ -6,6 +6,9 @@
 name: my-web
 description: Two nodes and a storage host; ext4 on iSCSI, VIP, nginx; Pacemaker, fence_ipmilan
 
+# A server boots in 30 s, and its BMC needs a second to cut the power. A virtual-machine does both at once.
+hardware: server
+
 # The machines. A cluster node is on every network below. The default memory is 512M.
 nodes:
   rs-01: {}

@@ -1,0 +1,138 @@
+"""A figure that leaves out time, or that another machine has caused, gives no PASS."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+
+import pytest
+
+from fenceline.judge import History
+from fenceline.judge.expectations.decision import decide
+from fenceline.judge.verdict import judge
+from fenceline.model.event import Expectation, Reply, repeatable_lines, trace_hash
+from fenceline.model.impact import Impact
+from fenceline.model.load import parse_topology
+from fenceline.model.verdict import Verdict
+from fenceline.report.tables import conditions_text, headline
+from tests.judge.logs import A, B, Log, green, ns, topology
+
+
+def computing(seconds: float, at_s: float = 10.0) -> Log:
+    """Return a run with an outage from 7.1 s to 10.2 s, and a budget of 10 s."""
+    return green().add(at_s, "host", B, "host.uncharged", period_s=0.5, seconds=seconds)
+
+
+def judged(log: Log):
+    return judge(log.events, log.topology)
+
+
+@pytest.mark.parametrize(
+    ("seconds", "at_s", "verdict"), [(6, 10, Verdict.PASS), (7, 10, Verdict.UNKNOWN), (7, 20, Verdict.PASS)]
+)
+def test_the_computing_of_an_outage_must_fit_into_the_budget(seconds, at_s, verdict):
+    assert judged(computing(seconds, at_s)).verdict is verdict
+
+
+def test_computing_leaves_no_doubt_about_clients_that_only_shared_an_outage():
+    log = green(topology(budget=2)).add(10, "host", B, "host.uncharged", period_s=0.5, seconds=1)
+    log.routed_replies(0.1, 7.1, A).routed_replies(7.1, 10.1, None).routed_replies(10.3, 25, B)
+    assert log.check("failover budget").verdict is Verdict.FAIL
+    assert log.check("clients behind a router").verdict is Verdict.PASS
+
+
+def test_a_downtime_without_its_computing_is_shown_as_a_lower_bound():
+    assert "at least 3.12 s (rs-01 → rs-02), plus up to 6.0 s of computing" in headline(judged(computing(6)))
+
+
+def test_a_long_computation_may_hide_a_timeout():
+    log = computing(6, 20).add(20.5, "host", B, "host.uncharged", period_s=0.5, seconds=6)
+    assert judged(log).verdict is Verdict.UNKNOWN and "rs-02 computed for 12.0 s" in judged(log).reason
+
+
+def with_load(log: Log, node: str, healed_s: float) -> Log:
+    return log.fault(6, "cpu-load", node, id=2, healed=healed_s, impact=Impact(), ending={"is_load": True})
+
+
+@pytest.mark.parametrize(
+    ("node", "healed_s", "verdict"), [(B, 21, Verdict.PASS), (A, 21, Verdict.UNKNOWN), (B, 15, Verdict.UNKNOWN)]
+)
+def test_the_computing_of_a_load_is_not_missing(node, healed_s, verdict):
+    assert judged(with_load(computing(30, 20), node, healed_s)).verdict is verdict
+
+
+@pytest.mark.xfail(strict=True, reason="the host cannot tell a load's computing from the application's")
+def test_a_load_on_the_standby_does_not_hide_a_long_start_there():
+    assert judged(with_load(computing(30), B, 21)).verdict is Verdict.UNKNOWN
+
+
+@pytest.mark.parametrize(
+    ("predicate", "seconds", "arguments"), [("fails over", 7, {}), ("downtime at most", None, {"limit_s": 5})]
+)
+def test_the_computing_must_fit_into_the_limit_of_a_step(predicate, seconds, arguments):
+    window = dict.fromkeys(("since_ns", "earliest_ns", "acted_ns", "begun_ns"), ns(5))
+    expectation = Expectation(
+        t_ns=ns(20),
+        id=1,
+        text="",
+        predicate=predicate,
+        arguments={"service": "web", **arguments},
+        mode="eventually" if seconds else "always",
+        seconds=seconds,
+        since="the cut",
+        **window,
+    )
+    verdicts = [decide(History(log.events, log.topology), expectation).verdict for log in map(computing, (1, 3))]
+    assert verdicts == [Verdict.PASS, Verdict.UNKNOWN]
+
+
+def test_what_the_host_has_measured_is_no_part_of_the_trace():
+    first, second = green().events, computing(1).events
+    assert trace_hash(first) == trace_hash(second)
+    assert repeatable_lines("\n".join(event.to_json() for event in second)) == [event.to_json() for event in first]
+
+
+@pytest.mark.parametrize("sender", [None, A], ids=["another machine", "a cache"])
+def test_replies_that_no_running_member_can_have_sent_make_the_run_invalid(sender):
+    log = Log().baseline().ready(2).ticks(0.1, 5, A).ticks(0.1, 25, B).fault(5, "power-off", A).off(5, A, "power_off")
+    log.mount(20, B).vip(21, B).listen(22, B).good(0.1, 22, sender).good(22, 25, sender and B).end(25)
+    result = judged(log).deciding_result
+    assert result.verdict is Verdict.INVALID and "the probe of web (http / at 192.168.98.244 port 80)" in result.reason
+
+
+def test_replies_without_a_name_are_valid_while_a_member_has_the_vip():
+    log = green()
+    log.events = [replace(each, node=None, sender=None) if isinstance(each, Reply) else each for each in log.events]
+    assert judged(log).verdict is Verdict.PASS
+
+
+@pytest.mark.parametrize(
+    ("probe", "verdict"),
+    [
+        ({}, Verdict.UNKNOWN),
+        ({"tcp": "unconfirmed"}, Verdict.UNKNOWN),
+        ({"tcp": ""}, Verdict.PASS),
+        ({"http": "/"}, Verdict.PASS),
+    ],
+)
+def test_a_probe_that_only_connects_meets_no_budget_unless_the_user_chose_it(probe, verdict):
+    raw = topology().model_dump(mode="json", exclude_unset=True)
+    raw["services"]["web"]["group"][-1] = {"kind": "resource", "agent": "systemd:app", "port": 80, "probe": probe}
+    judgement = judged(green(parse_topology(raw, "a test")))
+    assert judgement.verdict is verdict
+    assert ("which only connects" in conditions_text(judgement)) == ("http" not in probe)
+
+
+@pytest.mark.parametrize(
+    ("settings", "boot_s", "cut_s", "text"),
+    [
+        ({}, 30, 1, "hardware: server;"),
+        ({"hardware": "virtual-machine"}, 0, 0, "hardware: virtual-machine;"),
+        ({"boot_time": 0, "cpu_cost": "free"}, 0, 1, "hardware: server with boot_time 0s, cpu_cost free;"),
+        ({"fencing": {"method": "ipmi", "cut_time": 0}}, 30, 0, "hardware: server with cut_time 0s;"),
+    ],
+)
+def test_the_hardware_is_a_server_unless_the_topology_says_otherwise(settings, boot_s, cut_s, text):
+    raw = topology().model_dump(mode="json", exclude_unset=True, exclude={"hardware"})
+    cluster = parse_topology(raw | settings, "a test")
+    assert (cluster.timing.boot_s, cluster.timing.cut_s) == (boot_s, cut_s)
+    assert conditions_text(judged(green(cluster))).startswith(text)
