@@ -56,6 +56,7 @@ _LENGTH_S = 60
 KNOWN_DEFECTS = {
     "a852eb9c4646": "Heartbeat without fencing: a paused standby considers the owner dead",
     "ffa3d9d2841f": "Heartbeat without fencing: a standby that gets no CPU time does the same",
+    "df2bb75ac11a": "Heartbeat without fencing: a standby that misses heartbeats takes the service",
 }
 
 
@@ -86,7 +87,7 @@ def possible_pairs(topology: Topology) -> Iterator[tuple[tuple[Fault, Fault], st
 
 
 def schedules(results: Mapping[str, dict]) -> Iterator[Schedule]:
-    """Yield the sixty schedules. One whose result shows a fault without effect is replaced by another of its kind."""
+    """Yield the sixty schedules. One with a fault without effect is replaced by another, if possible of its kind."""
     rng = random.Random(SEED)
     for name, counts in TOPOLOGIES.items():
         pairs = list(possible_pairs(load_topology(name)))
@@ -98,7 +99,8 @@ def schedules(results: Mapping[str, dict]) -> Iterator[Schedule]:
                 random.Random(f"{SEED} {name} {wanted}"),
                 [pair for pair in candidates if pair not in drawn],
             )
-            spares = (_schedule(name, pair, spare_rng) for pair in spare_rng.sample(others, len(others)))
+            others = [*spare_rng.sample(others, len(others)), *(pair for pair, shared in pairs if shared != wanted)]
+            spares = (_schedule(name, pair, spare_rng) for pair in others)
             usable = (each for each in chain(first, spares) if results.get(each.key, {}).get("confirmed", 2) == 2)
             yield from islice(usable, count)
 
