@@ -30,6 +30,7 @@ def topology(nodes: int = 2, budget: float = 10.0, fencing: str = "ipmi", **quor
     return parse_topology(
         {
             "name": "web-iscsi",
+            "hardware": "virtual-machine",
             "nodes": machines,
             "networks": {
                 "heartbeat": {"role": "heartbeat", "subnet": "10.71.1.0/24"},

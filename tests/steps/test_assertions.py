@@ -35,7 +35,7 @@ def test_failed_relocation_hints_at_boot_time(context, reply):
     fault_was(context, 4)
     context.run.log.record("machine", "rs-01", "power.on", {})
     reply("rs-01")
-    red(assertions.relocates, context, "web", B, SOON, match="it runs on rs-01, which started again .* boot_time: 30s")
+    red(assertions.relocates, context, "web", B, SOON, match="runs on rs-01, which started again .* hardware: server")
 
 
 def test_late_relocation_fails(context, reply):

@@ -930,7 +930,7 @@ class Ready(Event):
     """The cluster is healthy, answers and acknowledges writes. Each second of the log lasted ``time_scale`` seconds.
 
     The scenario is about ``service``, and its steps refer to nodes by their ``roles``.
-    ``clock`` is "real" or "virtual".
+    ``clock`` is the name of the run's clock.
     """
 
     time_scale: float = 1.0

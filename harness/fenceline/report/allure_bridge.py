@@ -67,7 +67,8 @@ def attach_run(folder: Path, judgement: Judgement, explanation: str = "") -> Non
             worst, services = worst_failover(judgement), {incident.service for incident in judgement.failovers}
             value = f"{time.text()} s" + (f" ({worst.service})" if worst and len(services) > 1 else "")
             result.parameters.append(Parameter(name="failover time", value=value, excluded=True))
-        result.parameters.append(Parameter(name="conditions", value=conditions_text(judgement), excluded=True))
+        if judgement.conditions:
+            result.parameters.append(Parameter(name="conditions", value=conditions_text(judgement), excluded=True))
         if explanation:
             allure.attach(explanation, "why", AttachmentType.TEXT)
         attach_run_files(Path(folder), judgement)

@@ -147,12 +147,13 @@ def test_an_unknown_ci_service_is_refused(capsys):
 # -- it works --------------------------------------------------------------------------------------------------
 
 
-def test_its_topology_equals_web_iscsi(new_project, monkeypatch, capsys):
+def test_its_topology_is_web_iscsi_on_servers(new_project, monkeypatch, capsys):
     folder = new_project()
     monkeypatch.chdir(folder / "features")
     assert main(["topology", "check", "my-web"]) == 0
     topology = load_topology(str(folder / "topologies" / "my-web.yaml"))
-    assert topology.model_copy(update={"name": "web-iscsi"}) == load_topology("web-iscsi")
+    on_servers = {"name": "my-web", "hardware": "server", "cpu_cost": None}
+    assert topology == load_topology("web-iscsi").model_copy(update=on_servers)
 
 
 @pytest.mark.integration

@@ -79,7 +79,7 @@ def test_a_case_becomes_a_project_that_can_be_collected(name, tmp_path, monkeypa
     feature = get_feature(str(path.parent), path.name)
     assert list(feature_problems(path, feature, [tmp_path / "topologies"])) == []
     assert len(feature.scenarios) >= 8
-    assert topology.boot_time >= 30  # Otherwise a fenced node is back before its services have moved.
+    assert topology.timing.boot_s >= 30  # Otherwise a fenced node is back before its services have moved.
 
 
 @pytest.mark.parametrize("name", NAMES)

@@ -68,7 +68,7 @@ def uncharged_s(history: History, *spans: Span) -> float:
 
     The machines may have waited for each other, so their seconds add up.
     """
-    return sum(each.seconds for each in uncharged(history) if any(map(_period(each).overlaps, spans)))
+    return sum((each.seconds for each in uncharged(history) if any(map(_period(each).overlaps, spans))), 0.0)
 
 
 def longest_starvation_s(history: History, node: str, span: Span) -> float:
