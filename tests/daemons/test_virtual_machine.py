@@ -34,8 +34,8 @@ def http_request(port: int, request: str, within: float = WAIT_TIMEOUT_S) -> str
 
 
 @contextlib.contextmanager
-def running(folder, port, *qemu_options):
-    """Run a machine from the disks in ``folder``, with its port 80 forwarded to ``port``."""
+def running(folder, port, *qemu_options, cable=None):
+    """Run a machine from the disks in ``folder``. Its port 80 is ``port``, or its frames go to the socket ``cable``."""
     disks = [
         f"file={folder / name},format=raw,if=virtio,readonly={readonly}"
         for name, readonly in (("image", "off"), ("host", "on"))
@@ -53,7 +53,7 @@ def running(folder, port, *qemu_options):
             "-display",
             "none",
             "-netdev",
-            f"user,id=n,hostfwd=tcp:127.0.0.1:{port}-:80",
+            f"socket,id=n,fd={cable.fileno()}" if cable else f"user,id=n,hostfwd=tcp:127.0.0.1:{port}-:80",
             "-device",
             "virtio-net-pci,netdev=n,romfile=,rx_queue_size=1024",  # the size that Debian 13's QEMU reports
             "-drive",
@@ -61,7 +61,8 @@ def running(folder, port, *qemu_options):
             "-drive",
             disks[1],
             *qemu_options,
-        ]
+        ],
+        pass_fds=[cable.fileno()] if cable else [],
     )
     try:
         yield
@@ -107,6 +108,31 @@ def test_machine_keeps_acknowledged_writes_and_names_its_host(disks):
                 records.append(f"{number} {host} {(number - 1) % 100 + 1}")
             # more than one packet
             assert http_request(port, "GET /ledger HTTP/1.0\r\n\r\n").partition("\r\n\r\n")[2].splitlines() == records
+
+
+@pytest.mark.integration
+def test_a_request_that_is_retransmitted_after_a_restart_is_not_executed_again(disks):
+    from scapy.layers.inet import IP, TCP
+    from scapy.layers.l2 import Ether
+
+    def exchange(sock, body=b"", **fields):
+        addresses = Ether(src="52:54:00:00:00:01", dst="52:54:00:12:34:56") / IP(src="10.0.2.2", dst="10.0.2.15")
+        sock.send(bytes(addresses / TCP(sport=40000, dport=80, **fields) / body))
+        while TCP not in (reply := Ether(sock.recv(2048))):
+            pass
+        return reply[TCP]
+
+    (disks / "host").write_bytes(b"host-01\n".ljust(512, b"\0"))
+    flags, acknowledged = [], None
+    for _ in range(2):
+        ours, theirs = socket.socketpair(type=socket.SOCK_DGRAM)
+        with ours, theirs, running(disks, None, cable=theirs):
+            ours.settimeout(WAIT_TIMEOUT_S)
+            ours.recv(2048)  # it announces its address
+            acknowledged = acknowledged or exchange(ours, flags="S", seq=100).seq + 1
+            request = b"POST /append HTTP/1.0\r\nContent-Length: 1\r\n\r\n7"
+            flags.append(str(exchange(ours, request, flags="PA", seq=101, ack=acknowledged).flags))
+    assert flags == ["FPA", "R"]
 
 
 def qmp_command(monitor, name: str, arguments=None):

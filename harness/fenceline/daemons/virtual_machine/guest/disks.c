@@ -31,6 +31,8 @@ static int transfer(struct device *disk, u32 type, u32 sector, void *data, u32 l
     return status == 0;
 }
 
+u32 first_free_sector;
+
 void disks_start(void)
 {
     for (int i = 0; i < 2; i++) {
@@ -52,7 +54,7 @@ void disks_start(void)
         transfer(image, READ, next_sector, chunk, sizeof chunk);
         for (u32 i = 0; i < CHUNK_SECTORS; i++)
             if (!chunk[i * SECTOR]) {
-                next_sector += i;
+                first_free_sector = next_sector += i;
                 return;
             }
     }

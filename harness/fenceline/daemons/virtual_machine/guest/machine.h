@@ -33,6 +33,7 @@ const char *host_name(void);  /* the cluster node that runs this machine now */
 extern int host_changed;          /* set by host_name() when the name is new */
 extern int image_is_readable;         /* set by host_name() */
 const char *settings(void);   /* the text that the host wrote into the image */
+extern u32 first_free_sector;  /* at boot; it is new after each boot that has written a record */
 int ledger_append(u32 number, int sync);
 u32 ledger_text(char *text, u32 capacity);
 

@@ -179,6 +179,13 @@ static void handle_request(struct frame *frame, const char *data, u32 length)
     continue_stream();
 }
 
+/* A SYN cookie (RFC 4987, 3.6). Without it, a request that an earlier boot has executed would be executed again when
+   the client retransmits it. */
+static u32 initial_sequence(u32 peer_sequence)
+{
+    return peer_sequence ^ 0x5bd1e995 ^ first_free_sector;
+}
+
 static void handle_tcp(struct frame *frame)
 {
     u32 header = (frame->offset >> 4) * 4;
@@ -190,10 +197,13 @@ static void handle_tcp(struct frame *frame)
     if (frame->target_port != port) {
         send_tcp(frame, acknowledged, sequence + length + !!(frame->flags & (SYN | FIN)), RST | ACK, 0, 0);
     } else if (frame->flags & SYN) {
-        send_tcp(frame, sequence ^ 0x5bd1e995, sequence + 1, SYN | ACK, 0, 0);
+        send_tcp(frame, initial_sequence(sequence), sequence + 1, SYN | ACK, 0, 0);
     } else if (length && length < MAX_SEGMENT_BYTES + 100) {
         data[length] = 0;
-        handle_request(frame, data, length);
+        if (starts_with(data, "POST") && acknowledged != initial_sequence(sequence - 1) + 1)
+            send_tcp(frame, acknowledged, 0, RST, 0, 0);
+        else
+            handle_request(frame, data, length);
     } else if (frame->flags & FIN) {
         send_tcp(frame, acknowledged, sequence + 1, ACK, 0, 0);
     } else if (frame->source_port == stream.peer.source_port && frame->source == stream.peer.source) {
