@@ -136,3 +136,21 @@ def test_the_hardware_is_a_server_unless_the_topology_says_otherwise(settings, b
     cluster = parse_topology(raw | settings, "a test")
     assert (cluster.timing.boot_s, cluster.timing.cut_s) == (boot_s, cut_s)
     assert conditions_text(judged(green(cluster))).startswith(text)
+
+
+@pytest.mark.xfail(strict=True, reason="a stall that the simulation has charged for a burst counts against the cluster")
+def test_a_stall_during_a_burst_does_not_fail_a_step():
+    """On Debian 13 with seed 1000068, this fails the power cut of storage/machines.feature in virtual time."""
+    log = Log().baseline().ready(2).good(0.1, 10, A).add(10, "machine", A, "burst").bad(10, 13).good(13, 20, A).end(20)
+    window = dict.fromkeys(("since_ns", "earliest_ns", "acted_ns", "begun_ns"), ns(9))
+    step = {"id": 1, "text": "", "predicate": "stays", "mode": "always", "seconds": 3, "since": "the cut"}
+    expectation = Expectation(t_ns=ns(12), arguments={"service": "web", "node": A}, **step, **window)
+    assert decide(History(log.events, log.topology), expectation).verdict is Verdict.UNKNOWN
+
+
+@pytest.mark.xfail(strict=True, reason="a stretch of uncharged computing has no longest length")
+def test_light_computing_over_minutes_hides_no_timeout():
+    log = Log().baseline().ready(2).ticks(0.1, 130, A, B).good(0.1, 130, A)
+    for half_second in range(10, 250):
+        log.add(half_second / 2, "host", A, "host.uncharged", period_s=0.5, seconds=0.05)
+    assert judged(log.end(130)).verdict is Verdict.PASS
