@@ -79,7 +79,6 @@ def test_fault_lifecycle(cluster):
         "params": {"bad": ""},
         "impact": {"disturbed": ["web"]},
         "is_generated": False,
-        "is_load": False,
     }
     assert fault_events(cluster)[2][1]["evidence"] == active.evidence
     assert cluster.faults.active == [] and active.healed

@@ -320,7 +320,7 @@ def test_overload_is_confirmed_if_the_load_starts_slowly(cluster):
 def test_overload_is_confirmed_by_a_silent_running_machine(cluster):
     fault, since = inject(cluster, "cpu-overload", node=NODE, seconds=5)
     (command,) = cluster.sessions[NODE].commands
-    assert "chrt -f 99 stress-ng" in command and "--timeout 5s" in command
+    assert "chrt -f 99 python3" in command and "' 5 1)" in command
     fault.confirm(cluster, since)
     with ticking(cluster), pytest.raises(FaultError, match="agent still runs"):
         fault.confirm(cluster, since)

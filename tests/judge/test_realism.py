@@ -51,24 +51,6 @@ def test_a_long_computation_may_hide_a_timeout():
     assert judged(log).verdict is Verdict.UNKNOWN and "rs-02 computed for 12.0 s" in judged(log).reason
 
 
-def with_load(log: Log, node: str, healed_s: float) -> Log:
-    """Add a load on ``node`` from 6 s on, and the steady computing of one on rs-02 until 21 s."""
-    for half_second in range(13, 42):
-        log.add(half_second / 2 + 0.1, "host", B, "host.uncharged", period_s=0.5, seconds=2)
-    return log.fault(6, "cpu-load", node, id=2, healed=healed_s, impact=Impact(), ending={"is_load": True})
-
-
-@pytest.mark.parametrize(
-    ("node", "healed_s", "verdict"), [(B, 21, Verdict.PASS), (A, 21, Verdict.UNKNOWN), (B, 15, Verdict.UNKNOWN)]
-)
-def test_the_computing_of_a_load_is_not_missing(node, healed_s, verdict):
-    assert judged(with_load(green(), node, healed_s)).verdict is verdict
-
-
-def test_a_load_on_the_standby_does_not_hide_a_long_start_there():
-    assert judged(with_load(computing(30), B, 21)).verdict is Verdict.UNKNOWN
-
-
 def step_verdict(log: Log, predicate: str, since_s: float, **arguments) -> Verdict:
     """Return the verdict of a step that expects ``predicate`` of web from ``since_s`` until 23 s."""
     window = dict.fromkeys(("since_ns", "earliest_ns", "acted_ns", "begun_ns"), ns(since_s))
@@ -275,12 +257,10 @@ def test_stalls_after_a_failover_add_to_its_downtime(times_s, verdict):
     assert f"plus up to {4 * len(times_s):.1f} s" in headline(judged(log))
 
 
-@pytest.mark.xfail(strict=True, reason="the meter cannot tell the computing of a load from that of the application")
-def test_a_load_does_not_hide_an_application_that_computes_less():
-    log = green().fault(6, "cpu-load", B, id=2, healed=21, impact=Impact(), ending={"is_load": True})
-    for half_second in range(13, 42):
-        seconds = 9 if half_second in (34, 35) else 6
-        log.add(half_second / 2 + 0.1, "host", B, "host.uncharged", period_s=0.5, seconds=seconds)
+def test_a_load_does_not_hide_an_application_that_computes():
+    log = green().fault(6, "cpu-load", B, id=2, healed=21, impact=Impact())
+    for half_second in range(30, 42):
+        log.add(half_second / 2 + 0.1, "host", B, "host.uncharged", period_s=0.5, seconds=1)
     assert step_verdict(log, "uninterrupted", 15) is Verdict.UNKNOWN
 
 

@@ -295,7 +295,6 @@ class FaultControl:
                 params=parameters,
                 impact=fault.impact(self._cluster.topology),
                 is_generated=generated,
-                is_load=getattr(fault, "is_load", False),
                 **ending_fields(fault, self._cluster.topology),
             )
         )

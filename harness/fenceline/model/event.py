@@ -849,7 +849,6 @@ class FaultBegin(Event):
         gone_with: It ends when these machines have rebooted.
         is_generated: A chaos campaign generated it, so it need not take effect.
         is_manual: It stands for changes that a person made outside Fenceline.
-        is_load: It runs a program on its targets that computes for as long as the fault lasts.
     """
 
     id: str
@@ -863,7 +862,6 @@ class FaultBegin(Event):
     gone_with: Sequence[str] = ()
     is_generated: bool = False
     is_manual: bool = False
-    is_load: bool = False
 
 
 @event_type(source="fault")

@@ -35,8 +35,6 @@ _SPARE_MEMORY_PERCENT = 50.0  # memory that a machine can spare while it runs a 
 class Load(TimeLimited, HasEffect, OnNode):
     """Base class of faults that run a load. A node has only one at a time."""
 
-    is_load: ClassVar[bool] = True
-
     def claims(self, topology: Topology) -> frozenset[Claim]:
         return frozenset({guest_claim("the load", self.node, ends_with_power=True)})
 
@@ -44,7 +42,7 @@ class Load(TimeLimited, HasEffect, OnNode):
 @fault
 @dataclass(frozen=True)
 class MemoryPressure(Load):
-    """Allocates ``percent`` of the memory of ``node`` and keeps touching it for ``seconds``. A high value triggers the
+    """Allocates ``percent`` of the memory of ``node`` and holds it for ``seconds``. A high value triggers the
     OOM killer.
     """
 

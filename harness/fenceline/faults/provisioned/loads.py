@@ -1,7 +1,12 @@
-"""Loads in our guests, which have stress-ng."""
+"""Loads in our guests, which have stress-ng and Python.
+
+No load computes without calling the kernel. Virtual time would not charge for that, and the host could not tell it from
+the computing of an application (``machines.virtual.uncharged``).
+"""
 
 from __future__ import annotations
 
+import shlex
 from dataclasses import dataclass
 from typing import Any
 
@@ -17,11 +22,27 @@ RT_LIMIT = "/proc/sys/kernel/sched_rt_runtime_us"
 _SECTOR_BYTES = 512
 _MIN_LOAD_BYTES_PER_S = 2**20  # a lower write rate does not count as an I/O load
 _MIN_LOAD_SHARE = 0.7  # of the wanted CPU load; a sample of one second has only 100 ticks
+#: Matches the command line of a load.
+_PROCESSES = "^(stress-ng|python3 -S -c .*share)"
+#: Reads the clock on each CPU for a share of every 100 ms. The arguments are the duration in seconds, and that share.
+_SPIN = """
+import os, sys, time
+seconds, share = map(float, sys.argv[1:])
+end = time.monotonic() + seconds
+any(os.fork() == 0 for _ in range(os.cpu_count() - 1))
+while (begun := time.monotonic()) < end:
+    while time.monotonic() < begun + 0.1 * share: pass
+    if share < 1: time.sleep(0.1 * (1 - share))
+"""
+
+
+def _spin_command(seconds: float, percent: float) -> str:
+    return f"python3 -S -c {shlex.quote(_SPIN)} {seconds:g} {percent / 100:g}"
 
 
 @dataclass(frozen=True)
-class _StressLoad(GuestFault):
-    """Runs stress-ng in its own process group. The group id is kept in a file in /run."""
+class _Load(GuestFault):
+    """Runs a program in its own process group. The group id is kept in a file in /run."""
 
     seconds: float
 
@@ -29,14 +50,10 @@ class _StressLoad(GuestFault):
     def _pid_file(self) -> str:
         return f"/run/fenceline-{self.name}.pid"
 
-    def _start(self, cluster: ClusterHandle, arguments: str) -> None:
-        """Start stress-ng with ``arguments``. The command fails if this fault's load is already running."""
-        self._run(
-            cluster,
-            f"[ ! -e {self._pid_file} ] || exit 3; "
-            f"setsid sh -c 'echo $$ > {self._pid_file}; exec stress-ng --quiet {arguments}' "
-            "</dev/null >/dev/null 2>&1 &",
-        )
+    def _start(self, cluster: ClusterHandle, command: str) -> None:
+        """Start ``command``. That fails if this fault's load is already running."""
+        script = shlex.quote(f"echo $$ > {self._pid_file}; exec {command}")
+        self._run(cluster, f"[ ! -e {self._pid_file} ] || exit 3; setsid sh -c {script} </dev/null >/dev/null 2>&1 &")
 
     def _undo_command(self, cluster: ClusterHandle) -> str:
         return (
@@ -46,14 +63,14 @@ class _StressLoad(GuestFault):
         )
 
     def _confirm_undone(self, cluster: ClusterHandle) -> dict[str, Any]:
-        count = cluster.session(self.node).run(["pgrep", "-c", "stress-ng"], within=20, check=False).out.strip()
+        count = cluster.session(self.node).run(["pgrep", "-cf", _PROCESSES], within=20, check=False).out.strip()
         if count != "0":
-            raise FaultError(f"{count} processes of stress-ng are left on {self.node}")
-        return {"stress-ng": "gone"}
+            raise FaultError(f"{count} processes of the load are left on {self.node}")
+        return {"load": "gone"}
 
 
 @dataclass(frozen=True)
-class _Memory(_StressLoad):
+class _Memory(_Load):
     percent: float
     name = "memory-pressure"
 
@@ -69,8 +86,8 @@ class _Memory(_StressLoad):
         # which kills the process beyond 65530 mappings (vm.max_map_count).
         self._start(
             cluster,
-            f"--vm 1 --vm-keep --vm-populate --vm-bytes {total_kib * self.percent / 100:.0f}k "
-            f"--timeout {self.seconds:.0f}s",
+            "stress-ng --quiet --vm 1 --vm-keep --vm-populate --vm-method write64 --vm-hang 0 "
+            f"--vm-bytes {total_kib * self.percent / 100:.0f}k --timeout {self.seconds:.0f}s",
         )
 
     def confirm(self, cluster: ClusterHandle, since_ns: int) -> dict[str, Any]:
@@ -102,14 +119,15 @@ class _Memory(_StressLoad):
 
 
 @dataclass(frozen=True)
-class _Disk(_StressLoad):
+class _Disk(_Load):
     workers: int
     name = "io-load"
 
     def inject(self, cluster: ClusterHandle) -> None:
         self._start(
             cluster,
-            f"--hdd {self.workers} --hdd-bytes 64m --hdd-opts fsync --temp-path /var/tmp --timeout {self.seconds:.0f}s",
+            f"stress-ng --quiet --hdd {self.workers} --hdd-bytes 64m --hdd-opts fsync --temp-path /var/tmp "
+            f"--timeout {self.seconds:.0f}s",
         )
 
     def confirm(self, cluster: ClusterHandle, since_ns: int) -> dict[str, Any]:
@@ -127,25 +145,19 @@ class _Disk(_StressLoad):
 
 
 @dataclass(frozen=True)
-class BusyCpu(_StressLoad):
+class BusyCpu(_Load):
     """A load of ordinary priority that keeps each CPU busy for ``percent`` of the time."""
 
     percent: float
     name = "cpu-load"
 
     def inject(self, cluster: ClusterHandle) -> None:
-        # At 100 % stress-ng never pauses. Virtual time then advances in long steps, which starve the application.
-        percent = min(self.percent, 99)
-        self._start(
-            cluster,
-            f"--cpu $(nproc) --cpu-method loop --cpu-load {percent:.0f} --cpu-load-slice 10 "
-            f"--timeout {self.seconds:.0f}s",
-        )
+        self._start(cluster, _spin_command(self.seconds, self.percent))
 
     def confirm(self, cluster: ClusterHandle, since_ns: int) -> dict[str, Any]:
         # Read the CPUs' times twice, 1 s apart. The fourth and fifth are idle and iowait (proc_stat(5)).
         output = self._run(
-            cluster, "sleep 0.5; head -n 1 /proc/stat; sleep 1; head -n 1 /proc/stat; pgrep -c stress-ng || true"
+            cluster, f"sleep 0.5; head -n 1 /proc/stat; sleep 1; head -n 1 /proc/stat; pgrep -cf '{_PROCESSES}' || true"
         )
         before, after, (workers,) = ([int(n) for n in line.removeprefix("cpu").split()] for line in output.splitlines())
         ticks = [later - earlier for earlier, later in zip(before[:8], after[:8], strict=True)]
@@ -153,7 +165,7 @@ class BusyCpu(_StressLoad):
         if not workers or busy_percent < _MIN_LOAD_SHARE * self.percent:
             raise FaultError(
                 f"not confirmed: the CPU of {self.node} is {busy_percent:.0f} % busy with {workers} processes of "
-                f"stress-ng, {self.percent:g} % wanted"
+                f"the load, {self.percent:g} % wanted"
             )
         return {"busy_percent": round(busy_percent)}
 
@@ -166,14 +178,13 @@ class _Cpu(MachineFault):
         # Delay the start briefly, so that this command can still return.
         cluster.session(self.node).run(
             f"[ ! -w {RT_LIMIT} ] || echo -1 > {RT_LIMIT}; "
-            f"(sleep 0.3; exec chrt -f 99 stress-ng --cpu $(nproc) --cpu-method loop --timeout {self.seconds:.0f}s "
-            "--quiet) </dev/null >/dev/null 2>&1 &",
+            f"(sleep 0.3; exec chrt -f 99 {_spin_command(self.seconds, 100)}) </dev/null >/dev/null 2>&1 &",
             within=10,
         )
 
     def confirm(self, cluster: ClusterHandle, since_ns: int) -> dict[str, Any]:
         # Fenceline's agent in the guest sends regular "ticks", which stop when it gets no CPU time. Since Linux
-        # 6.12 it still runs once a second. stress-ng may need a second or two to load its libraries.
+        # 6.12 it still runs once a second. The load may need a second or two to load its libraries.
         confirm_silent(cluster, self.node, 0.8, within=5)
         if cluster.machine(self.node).power() is Power.PAUSED:
             raise FaultError(f"not confirmed: {self.node} is paused, not overloaded")

@@ -9,10 +9,8 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator
 from dataclasses import dataclass, replace
 from itertools import chain, pairwise
-from statistics import median
 
 from fenceline.core.clock import SECOND
-from fenceline.judge.timeline.fault_records import fault_records
 from fenceline.judge.timeline.history import History, once_per_run
 from fenceline.judge.timeline.intervals import IntervalSet, Span, to_ns
 from fenceline.judge.timeline.requests import SLOW_NS
@@ -35,8 +33,6 @@ NEGLIGIBLE_S = 0.05
 #: A member may be fenced or lose its services this long after it was silent: first a membership forms, then its fence
 #: device is called.
 _LOOKBACK_NS = 10 * SECOND
-#: This many measurements show how much a load computes. None exceeds their median by more than this factor.
-_MIN_LOAD_SAMPLES, _LOAD_SPREAD = 3, 2
 
 
 def host_delay_s(events: Iterable[Event], *spans: Span) -> float:
@@ -54,24 +50,6 @@ def host_delay_s(events: Iterable[Event], *spans: Span) -> float:
     )
 
 
-@once_per_run
-def uncharged(history: History) -> list[Uncharged]:
-    """Return the computing that virtual time left out, without that of the faults that keep a node busy.
-
-    Such a load computes steadily until its clock says that it is over, so no time is missing. What stands out from it
-    is another program's.
-    """
-    samples = list(history.of(Uncharged))
-    for load in (record for record in fault_records(history) if record.begin.is_load):
-        span = load.span.widened(SECOND, SECOND)
-        loaded = [each for each in samples if each.node in load.begin.targets and span.overlaps(_period(each))]
-        if len(loaded) >= _MIN_LOAD_SAMPLES:
-            steady_s = _LOAD_SPREAD * median(each.seconds for each in loaded)
-            own = (replace(each, seconds=each.seconds - steady_s) for each in loaded if each.seconds > steady_s)
-            samples = [*(each for each in samples if each not in loaded), *own]
-    return sorted(samples, key=lambda each: each.t_ns)
-
-
 @dataclass(frozen=True)
 class Computation:
     """``node`` computed throughout ``span``. At most ``seconds`` of it are missing from any one operation."""
@@ -86,7 +64,7 @@ def computations(history: History) -> list[Computation]:
     """Return the stretches in which the nodes that may run services computed more than virtual time shows."""
     result = []
     for node in history.topology.service_nodes:
-        samples = [each for each in uncharged(history) if each.node == node]
+        samples = history.of(Uncharged, node)
         for stretch in IntervalSet(Span(each.t_ns - 2 * to_ns(each.period_s), each.t_ns + 1) for each in samples):
             # Light computing may go on for minutes, but an operation does not.
             own = [each for each in samples if each.t_ns in stretch]
@@ -117,7 +95,7 @@ def uncharged_s(history: History, *spans: Span) -> float:
 
     The machines may have waited for each other, so their seconds add up.
     """
-    return sum((each.seconds for each in uncharged(history) if any(map(_period(each).overlaps, spans))), 0.0)
+    return sum((each.seconds for each in history.of(Uncharged) if any(map(_period(each).overlaps, spans))), 0.0)
 
 
 def longest_starvation_s(history: History, node: str, span: Span) -> float:
