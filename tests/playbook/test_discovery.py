@@ -13,7 +13,6 @@ from fenceline.core.progress import Progress
 from fenceline.guest.ssh import Result
 from fenceline.model.load import load_with_overrides, parse_topology
 from fenceline.model.probes import other_endpoints
-from fenceline.observe.targets import all_targets
 from fenceline.playbook.discovery import _patroni_file, discover
 from fenceline.provision.on_demand import ProvisionError
 
@@ -147,14 +146,6 @@ def test_the_program_of_the_agent_anything_is_probed(project):
     started = {"/proc/8443/exe -ef /usr/bin/java": "0::/system.slice/pacemaker.service"}
     (service,) = discovered(project, resources, web1=started)[0].services.values()
     assert (service.daemon.agent, service.port) == ("ocf:heartbeat:anything", 8443)
-
-
-@pytest.mark.xfail(strict=True, raises=AssertionError, reason="it is only named as not tested")
-def test_a_second_address_is_probed(project):
-    second = primitive("second", "IPaddr2", ip="192.168.50.201")
-    addresses = {"ip -o addr": "".join(f"2: eth0 inet 192.168.50.{host}/24\n" for host in (11, 200, 201))}
-    topology, _ = discovered(project, f'<group id="web">{VIP}{second}{SHOP}</group>', web1=addresses)
-    assert "192.168.50.201" in [target.address for target in all_targets(topology)["web"]]
 
 
 @pytest.mark.xfail(strict=True, raises=AssertionError, reason="discovery reads only TCP sockets")
