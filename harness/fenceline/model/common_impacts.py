@@ -164,6 +164,12 @@ def daemon_failed(topology: Topology, node: str, daemon: str) -> Impact:
     return machine_lost(topology, node) if topology.fencing.method == "none" else may_be_fenced(topology, node)
 
 
+def application_failed(topology: Topology, node: str, service: str) -> Impact:
+    """Return the impact of a dead or hung application. A stack that only moves addresses never restarts it."""
+    stays_down = {(service, node)} if topology.stack.moves_addresses_only else set()
+    return Impact(disturbed=frozenset({service}), ineligible_for=frozenset(stays_down))
+
+
 def node_paused(topology: Topology, node: str, seconds: float) -> Impact:
     """Return the impact of pausing ``node`` for ``seconds``.
 

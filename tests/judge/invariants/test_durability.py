@@ -76,6 +76,8 @@ def test_zeros_may_replace_only_an_unacknowledged_record():
     """Regression: three records that an NFS server had refused caused a false alarm."""
     zeros = [None, "\x00" * 9, None]
     assert_holds(written().read_back(20, *ALL[:3], zeros, ALL[4]))
+    assert "nobody wrote" not in written().read_back(20, *ALL[:3], zeros).check(CHECK).reason, "at the end"
+    assert_violated(written().read_back(20, *ALL[:3], zeros), "were lost (5)")
     assert_violated(written().read_back(20, *ALL[:2], zeros, ALL[4]), "1 acknowledged records of web were lost (3)")
     assert_violated(written().read_back(20, *ALL[:2], zeros, *ALL[2:]), "a line that nobody wrote")
     assert written().read_back(20, zeros, *ALL).check(CHECK).verdict is Verdict.UNKNOWN, "of an earlier scenario"

@@ -1058,7 +1058,6 @@ def test_replication_lag_justifies_a_failover_if_it_hides_the_primary_from_a_maj
     assert affects_service(log.topology, service, primary, impact) is is_cause
 
 
-@pytest.mark.xfail(strict=True, reason="only Pacemaker's monitors are known to time out on an overloaded host")
 def test_a_failback_that_a_starved_track_script_undoes_is_undecided():
     log = vrrp(directors(failback=True).fault(5, "power-off", "lb1", impact=Impact(lost=frozenset({"lb1"}))), 6, "lb2")
     log.power(5.1, "lb1", "off").power(10, "lb1", "on").quorum(19, "lb1", True, "lb1")

@@ -899,7 +899,6 @@ def test_a_node_that_is_off_cannot_take_over_even_if_its_fault_was_not_confirmed
     assert outage(log, 22.2, node=A).check("failover budget").verdict is verdict
 
 
-@pytest.mark.xfail(strict=True, raises=AssertionError, reason="the faults do not say that nothing restarts it there")
 @pytest.mark.parametrize("name", ["service-hang", "service-kill"])
 def test_keepalived_needs_the_standby_while_its_application_is_dead(name):
     directors = load_topology("haproxy-keepalived")

@@ -367,21 +367,16 @@ def test_a_fault_does_not_excuse_what_a_setting_cost_meanwhile(run, seconds):
     assert (judgement.verdict, judgement.failovers[0].seconds) == (FAIL, pytest.approx(seconds, abs=0.1))
 
 
-@pytest.mark.xfail(
-    strict=True, raises=AssertionError, reason="a burst on the simulation's only CPU is blamed on the cluster"
-)
 def test_a_fencing_after_the_simulation_stalled_a_guest_is_undecided():
     assert judged("pgsql-paf-with-a-node-health-check-*-06d5e8").verdict is UNKNOWN
 
 
-@pytest.mark.xfail(strict=True, raises=AssertionError, reason="a peer counts as known as soon as Corosync has seen it")
 def test_a_peer_that_left_before_pacemaker_saw_it_may_be_fenced():
     """node1 boots, and is in a membership with node2 for the last 0.2 s of node2's clean shutdown."""
     results = judged("startup-fencing-after-a-brief-membership").results
     assert {result.check: result.verdict for result in results}["fenced only for cause"] is not FAIL
 
 
-@pytest.mark.xfail(strict=True, raises=AssertionError, reason="a fault justifies one move, but this one stops twice")
 def test_a_service_may_fail_back_during_an_interrupted_start_and_leave_again():
     results = judged("failback-during-an-interrupted-start").results
     assert {result.check: result.verdict for result in results}["moved only for cause"] is not FAIL
@@ -417,9 +412,6 @@ def test_a_lost_remote_node_is_detected_when_the_cluster_gives_up_its_connection
     assert (seconds["detect"], seconds["fence"]) == expected_s
 
 
-@pytest.mark.xfail(
-    strict=True, raises=AssertionError, reason="the end of a double ownership is reported as a needless move"
-)
 def test_the_return_of_the_address_to_the_true_primary_is_no_failback():
     results = judged("redis-sentinel-chaos-power-53d1d9").results
     assert {result.check: result.verdict for result in results}["moved only for cause"] is not FAIL
@@ -438,3 +430,35 @@ def test_a_fencing_of_its_target_proves_a_level_that_only_the_fencer_knows(targe
 
 def test_a_failback_is_one_even_if_its_target_hangs_during_the_stop():
     assert judged("kvm-ocfs2-chaos-power-ca6bb7").verdict is Verdict.PASS
+
+
+def _verdict_with(run: str, check: str, change) -> Verdict:
+    events, cluster = runs.load(next(runs.RUNS.glob(f"*/{run}*")))
+    results = judge([changed for event in events if (changed := change(event, events[0].t_ns))], cluster).results
+    return next(result.verdict for result in results if result.check == check)
+
+
+def test_a_burst_on_another_node_does_not_excuse_a_fencing():
+    def change(event, start_ns):
+        return replace(event, node="db-02") if event.kind == "burst" else event
+
+    assert _verdict_with("pgsql-paf-with-a-node-health-check-*-06d5e8", "fenced only for cause", change) is FAIL
+
+
+def test_a_peer_that_left_cleanly_after_some_seconds_may_not_be_fenced():
+    def change(event, start_ns):
+        is_joining = event.kind == "quorum" and event.node == "node1" and 62 < (event.t_ns - start_ns) / 1e9 < 63.6
+        return replace(event, data={"quorate": True, "members": ["node1", "node2"]}) if is_joining else event
+
+    assert _verdict_with("startup-fencing-after-a-brief-membership", "fenced only for cause", change) is FAIL
+
+
+def test_a_service_may_not_leave_a_node_again_after_the_injection():
+    def change(event, start_ns):
+        return replace(event, t_ns=start_ns + 4 * 10**9) if event.kind == "fault.injected" else event
+
+    assert _verdict_with("failback-during-an-interrupted-start", "moved only for cause", change) is FAIL
+
+
+def test_a_node_that_resumed_beside_its_successor_still_violates_safety():
+    assert _verdict_with("redis-sentinel-chaos-power-53d1d9", "single VIP owner", lambda event, _: event) is FAIL

@@ -286,7 +286,8 @@ class ServiceHang(_ProcessHang):
 
     def impact(self, topology: Topology) -> Impact:
         # Stopping a hung process may fail, and the cluster then fences the node.
-        return common_impacts.may_be_fenced(topology, self.node) | Impact(disturbed=frozenset({self.service}))
+        failure = common_impacts.application_failed(topology, self.node, self.service)
+        return failure | common_impacts.may_be_fenced(topology, self.node)
 
     def _process_name(self, cluster: ClusterHandle) -> str:
         daemon = service_daemon(cluster, self.service)

@@ -203,7 +203,7 @@ class ServiceKill(OneShot, OnNode):
     )
 
     def impact(self, topology: Topology) -> Impact:
-        return Impact(disturbed=frozenset({self.service}))
+        return common_impacts.application_failed(topology, self.node, self.service)
 
     def inject(self, cluster: ClusterHandle) -> None:
         daemon = service_daemon(cluster, self.service)

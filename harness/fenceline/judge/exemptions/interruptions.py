@@ -29,6 +29,11 @@ MACHINE_STOPPED = Exemption(
     "A service is interrupted when its machine stops or is paused. Other invariants check whether that had a cause.",
     "The machine went off or restarted its guest agent. Or it was paused, and then continued to run the service.",
 )
+GAVE_WAY = Exemption(
+    "gave way after a pause",
+    "A node that resumes beside its successor has to give the service up. The safety invariants judge the overlap.",
+    "The node had just resumed. The new owner had run the service during the pause.",
+)
 DEPENDENCY = Exemption(
     "dependency stopped",
     "A service has to stop with a service that it depends on. The cause of that other interruption is checked.",
@@ -60,6 +65,8 @@ def interruption_exemptions(history: History, interruption: Interruption) -> Ite
     name, owner = interruption.service, interruption.old_owner
     if interruption.how in (Ended.OFF, Ended.AGENT_RESTARTED):
         yield from _over(history, MACHINE_STOPPED, interruption, f"{owner} stopped")
+    if _resumed_beside_successor(history, interruption):
+        yield from _over(history, GAVE_WAY, interruption, f"{owner} had been paused")
     # An obstacle that began later does not count. Nor does one that had ended when the service arrived on that node.
     since_ns = max(stop_begun_ns(history, interruption) - causes_of(history).reaction_ns, interruption.owned_since_ns)
     yield from cannot_run(history, name, Span(since_ns, interruption.start_ns + 1))
@@ -89,6 +96,24 @@ def only_paused(history: History, interruption: Interruption) -> list[ExemptionU
 def _over(history: History, exemption: Exemption, interruption: Interruption, detail: str) -> list[ExemptionUse]:
     return exemption.over(
         history, interruption.span, detail, service=interruption.service, nodes=[interruption.old_owner]
+    )
+
+
+def _resumed_beside_successor(history: History, interruption: Interruption) -> bool:
+    at_ns, successor = interruption.start_ns, interruption.new_owner
+    resumed = history.last(Resumed, interruption.old_owner, at_ns)
+    if resumed is None or at_ns - resumed.t_ns > causes_of(history).reaction_ns:
+        return False
+    return any(
+        (earlier.how, earlier.old_owner, earlier.new_owner) == (Ended.PAUSED, interruption.old_owner, successor)
+        and not earlier.is_in_place
+        and earlier.span.end_ns <= resumed.t_ns
+        and any(
+            held.span.holds_at(earlier.start_ns) and held.end.latest_ns >= at_ns
+            for held in resource_intervals(history, interruption.service, interruption.old_owner)
+            if held.key[0] == "address"
+        )
+        for earlier in interruptions(history, interruption.service)
     )
 
 

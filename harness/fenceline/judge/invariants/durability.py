@@ -133,8 +133,9 @@ class _Read:
         self._tally.fail(when, reason, *events, self._evidence, kind=kind, service=self._service)
 
     def _judge_malformed_lines(self) -> None:
-        """Allow only zeros in place of an unacknowledged append: an NFS client writes the next record behind it."""
-        lines: list[Any] = [*self._read.records, [None, "", None]]
+        """Allow only zeros in place of an unacknowledged append: its size may reach the disk without its data."""
+        last = max((number for number, _ in self._written), default=min(self._sent) - 1)
+        lines: list[Any] = [*self._read.records, [last + 2, "", None]]
         for (number, text, _), (following, _, _) in pairwise(lines):
             is_gap = number is None and set(text) == {"\0"} and following is not None
             if number is not None or (is_gap and following - 1 in self._sent and not self._sent[following - 1].ok):

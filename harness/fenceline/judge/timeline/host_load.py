@@ -13,11 +13,13 @@ from itertools import chain, pairwise
 from fenceline.core.clock import SECOND
 from fenceline.judge.timeline.history import History, once_per_run
 from fenceline.judge.timeline.intervals import IntervalSet, Span, to_ns
+from fenceline.judge.timeline.membership import member_losses
 from fenceline.judge.timeline.requests import SLOW_NS
 from fenceline.judge.timeline.resources import resource_keys
 from fenceline.model.common_impacts import MONITOR_TIMEOUT_S
 from fenceline.model.event import (
     AgentStart,
+    Burst,
     Event,
     HostWait,
     PoweredOff,
@@ -33,6 +35,8 @@ NEGLIGIBLE_S = 0.05
 #: A member may be fenced or lose its services this long after it was silent: first a membership forms, then its fence
 #: device is called.
 _LOOKBACK_NS = 10 * SECOND
+#: keepalived gives a track script its interval, which is 1 s by default (keepalived.conf(5)).
+_CHECK_TIMEOUT_S = 1.0
 
 
 def host_delay_s(events: Iterable[Event], *spans: Span) -> float:
@@ -118,7 +122,8 @@ def starvation_remark(history: History, at_ns: int) -> str:
     """Return a clause for a message if the host starved a member just before ``at_ns``, or else "".
 
     The member must have been both starved and silent for longer than the failure detection timeout, or starved for
-    most of the timeout of a monitor that then failed. Otherwise the cluster is responsible for what happened.
+    most of the timeout of a monitor or a check that then failed. In virtual time, a ``Burst`` starves its machine.
+    Otherwise the cluster is responsible for what happened.
     """
     timeout_s = history.topology.stack.member_timeout_s
     for node in history.topology.cluster_nodes if history.has("host.waited") else ():
@@ -129,14 +134,20 @@ def starvation_remark(history: History, at_ns: int) -> str:
                     f"; but the host had just kept {node} from running for {starved_s:.1f} s at a time, and a member "
                     f"that is silent for {timeout_s:g} s is considered lost"
                 )
+    for loss in (loss for loss in member_losses(history) if loss.seen.t_ns in Span(at_ns - _LOOKBACK_NS, at_ns + 1)):
+        if history.of(Burst, loss.lost, Span(loss.seen.t_ns - to_ns(2 * timeout_s), loss.seen.t_ns)):
+            return f"; but a program had just taken the only simulated CPU of {loss.lost}, which was then lost"
     # A line of the stack's log may be found only after its effect.
-    for failure in history.of(ResourceAction, None, Span(at_ns - _LOOKBACK_NS, at_ns + SECOND), "monitor.failed"):
-        monitor = Span(failure.t_ns - to_ns(MONITOR_TIMEOUT_S), failure.t_ns)
-        if (starved_s := longest_starvation_s(history, failure.node, monitor)) > MONITOR_TIMEOUT_S / 2:
-            return (
-                f"; but the host had just kept {failure.node} waiting for a CPU for {starved_s:.1f} s, so the monitor "
-                f"of {failure.resource} may have timed out"
-            )
+    recently = Span(at_ns - _LOOKBACK_NS, at_ns + SECOND)
+    monitors = history.of(ResourceAction, None, recently, "monitor.failed")
+    checks = (each for each in history.decisions if each.kind == "check.failed" and each.t_ns in recently)
+    failures: list[tuple[Event, str, float]] = [(each, f"the check {each.check}", _CHECK_TIMEOUT_S) for each in checks]
+    failures += [(each, f"the monitor of {each.resource}", MONITOR_TIMEOUT_S) for each in monitors]
+    for failure, name, limit_s in failures:
+        node, running = str(failure.node), Span(failure.t_ns - to_ns(limit_s), failure.t_ns)
+        if (starved_s := longest_starvation_s(history, node, running)) > limit_s / 2:
+            waiting = f"{node} waiting for a CPU for {starved_s:.1f} s"
+            return f"; but the host had just kept {waiting}, so {name} may have timed out"
     return ""
 
 

@@ -12,6 +12,9 @@ from fenceline.judge.timeline.node_states import ON
 from fenceline.model.event import AgentStart, PoweredOff, View
 from fenceline.model.impact import Impact
 
+#: A resource manager that has just started may miss a member that Corosync saw for a shorter time.
+_ACQUAINTED_NS = to_ns(1.0)
+
 
 def views_during(history: History, node: str, span: Span) -> list[View]:
     """Return the view that ``node`` had at the start of ``span``, if any, and its later ones within the span."""
@@ -54,11 +57,12 @@ def is_unknown_to_members(history: History, node: str, ns: int, restarted_ns: Ma
     ``restarted_ns`` says when the resource manager alone last restarted on a member, which no view shows.
     """
     others = [other for other, view in current_views(history, ns).items() if view.quorate and other != node]
-    since_start = (
-        view for other in others for view in _views_since_start(history, other, ns, restarted_ns.get(other, 0))
-    )
-    is_member = node in history.topology.cluster_nodes
-    return is_member and bool(others) and not any(node in view.members for view in since_start)
+    seen_ns = 0
+    for other in others:
+        until_ns = ns
+        for view in _views_since_start(history, other, ns, restarted_ns.get(other, 0)):
+            seen_ns, until_ns = seen_ns + (until_ns - view.t_ns) * (node in view.members), view.t_ns
+    return node in history.topology.cluster_nodes and bool(others) and seen_ns < _ACQUAINTED_NS
 
 
 def was_member(history: History, node: str, span: Span) -> bool:
