@@ -39,7 +39,7 @@ stack:
   quorum: {policy: two_node, without_quorum: freeze}
   dlm: {post_join_delay: 3s}  # the default of 30 s is for nodes that start one by one
   # Otherwise a start that failed during a short storage outage keeps the service off that node until a cleanup.
-  resource_defaults: {failure-timeout: 30s}
+  resource_defaults: {failure-timeout: 20s}
 
 fencing:
   method: ipmi
@@ -51,6 +51,7 @@ services:
   farm:
     group:
       - {kind: filesystem, drbd: shared, mountpoint: /srv/shared, monitor_depth: 0}
-      - {kind: daemon, name: ledger, agent: "ocf:fenceline:ledger"}
+      # Without the deep monitor, a ledger that hangs counts as healthy.
+      - {kind: daemon, name: ledger, agent: "ocf:fenceline:ledger", deep_monitor: 5s}
     active: all
     failover_budget: 30s

@@ -32,6 +32,10 @@ stack:
 
 fencing: {method: none}
 
+limits:
+  - reason: Without fencing, a node that falls silent keeps the service while its peer takes it too.
+    faults: [split, hang, stun, stun-again, cpu-overload, cpu-slow, memory-pressure, daemon-kill, daemon-hang, daemon-respawn-loop]
+
 services:
   web:
     group:

@@ -49,7 +49,8 @@ services:
       - {kind: filesystem, drbd: r0, mountpoint: /srv/ledger, monitor_depth: 20}
       # Without nic, a stop leaves the address on an interface that is down.
       - {kind: vip, address: 192.168.75.244, extra: {parameters: {nic: eth1}}}
-      - {kind: daemon, name: ledger, agent: "ocf:fenceline:ledger"}
+      # Without the deep monitor, a ledger that hangs counts as healthy.
+      - {kind: daemon, name: ledger, agent: "ocf:fenceline:ledger", deep_monitor: 5s}
     domain: {nodes: [node1, node2], ordered: true, failback: false}
     # A fenced node reboots within 3 s here, and its rejoining delays the start of the group.
     failover_budget: 45s

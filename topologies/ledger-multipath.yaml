@@ -50,6 +50,7 @@ services:
       - {kind: filesystem, lun: data, mountpoint: /srv/ledger, monitor_depth: 20}
       # Without nic, a stop leaves the address on an interface that is down.
       - {kind: vip, address: 192.168.107.244, extra: {parameters: {nic: eth1}}}
-      - {kind: daemon, name: ledger, agent: "ocf:fenceline:ledger"}
+      # Without the deep monitor, a ledger that hangs counts as healthy.
+      - {kind: daemon, name: ledger, agent: "ocf:fenceline:ledger", deep_monitor: 5s}
     domain: {nodes: [rs-01, rs-02], ordered: true, failback: false}
     failover_budget: 45s

@@ -28,7 +28,7 @@ stack:
   resource_stickiness: 100
   quorum: {policy: two_node}
   # Otherwise a start that failed during a short storage outage keeps the service off that node until a cleanup.
-  resource_defaults: {failure-timeout: 30s}
+  resource_defaults: {failure-timeout: 20s}
   # Otherwise no monitor notices that a node has lost the service network. dampen waits for the results of all
   # nodes, so that nothing moves for one lost ping or if the pinged host itself is down.
   ping: {hosts: [client], rule: relocate, attempts: 1, timeout: 1s, monitor: 5s, dampen: 8s}
@@ -45,6 +45,7 @@ services:
       - {kind: filesystem, export: data, mountpoint: /srv/ledger, monitor_depth: 20}
       # Without nic, a stop leaves the address on an interface that is down.
       - {kind: vip, address: 192.168.97.244, extra: {parameters: {nic: eth1}}}
-      - {kind: daemon, name: ledger, agent: "ocf:fenceline:ledger"}
+      # Without the deep monitor, a ledger that hangs counts as healthy.
+      - {kind: daemon, name: ledger, agent: "ocf:fenceline:ledger", deep_monitor: 5s}
     domain: {nodes: [rs-01, rs-02], ordered: true, failback: false}
     failover_budget: 30s

@@ -18,12 +18,17 @@ stack:
   kind: keepalived
   advert_interval: 200ms
   transport: unicast
-  adverts_on: heartbeat
+  # Over a link of their own, the loss of that one link would give the address two owners, or none.
+  adverts_on: service
   extra:
     # The first gratuitous ARPs may be lost while the switch starts, so repeat them a second later.
     global_defs: {vrrp_garp_master_delay: 1}
 
 fencing: {method: none}
+
+limits:
+  - reason: Without fencing, a node that falls silent keeps the service while its peer takes it too.
+    faults: [split, hang, stun, stun-again, cpu-overload, cpu-slow, memory-pressure, daemon-kill, daemon-hang, daemon-respawn-loop]
 
 services:
   web:

@@ -19,7 +19,6 @@ stack:
   token: 1s
   dc_deadtime: 2s
   resource_stickiness: 100
-  quorum: {wait_for_all: true}
   properties: {node-health-strategy: migrate-on-red}
   resource_defaults: {failure-timeout: 30s}
   # Otherwise no monitor notices that a node has lost the service network.

@@ -32,7 +32,7 @@ stack:
   resource_stickiness: 100
   quorum: {policy: two_node}
   # Otherwise a start that failed during a short storage outage keeps the service off that node until a cleanup.
-  resource_defaults: {failure-timeout: 30s}
+  resource_defaults: {failure-timeout: 20s}
   # Otherwise no monitor notices that a node has lost the service network. dampen waits for the results of all
   # nodes, so that nothing moves for one lost ping or if the pinged host itself is down.
   ping: {hosts: [client], rule: relocate, attempts: 1, timeout: 1s, monitor: 5s, dampen: 8s}

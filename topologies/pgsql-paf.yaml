@@ -19,7 +19,6 @@ stack:
   token: 1s
   dc_deadtime: 2s
   resource_stickiness: 100
-  quorum: {wait_for_all: true}
   # PAF refuses to promote a replica that is behind by failing the promotion. That must not ban the node for good.
   resource_defaults: {failure-timeout: 30s}
   # Otherwise no monitor notices that a node has lost the service network.

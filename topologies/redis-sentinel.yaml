@@ -22,6 +22,10 @@ stack:
 
 fencing: {method: none}
 
+limits:
+  - reason: Without fencing, a paused primary resumes beside its successor.
+    faults: [hang, stun, stun-again]
+
 services:
   redis:
     group:

@@ -21,7 +21,7 @@ stack:
   # With wait_for_all, two members have no quorum after one of them has restarted, until the third is back.
   quorum: {policy: majority, wait_for_all: false}
   # Otherwise a start that failed for a transient reason keeps the service off that node until a cleanup.
-  resource_defaults: {failure-timeout: 30s}
+  resource_defaults: {failure-timeout: 20s}
   # Otherwise no monitor notices that a node has lost the service network. dampen waits for the results of all
   # nodes, so that nothing moves for one lost ping or if the pinged host itself is down.
   ping: {hosts: [client], rule: relocate, attempts: 1, timeout: 1s, monitor: 5s, dampen: 8s}

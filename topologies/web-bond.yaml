@@ -20,7 +20,6 @@ stack:
   token: 3s
   dc_deadtime: 2s
   resource_stickiness: 100
-  quorum: {wait_for_all: true}
   resource_defaults: {failure-timeout: 30s}
   # Otherwise no monitor notices that a node has lost the service network.
   ping: {hosts: [client], rule: relocate, attempts: 1, timeout: 1s, monitor: 5s, dampen: 8s}

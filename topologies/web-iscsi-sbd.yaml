@@ -33,7 +33,7 @@ stack:
   resource_stickiness: 100
   quorum: {policy: two_node}
   # Otherwise a start that failed during a short storage outage keeps the service off that node until a cleanup.
-  resource_defaults: {failure-timeout: 30s}
+  resource_defaults: {failure-timeout: 20s}
   # There is no ping resource: an update of its attribute during msgwait aborts the transition. The next one waits
   # for the fenced node, which is pending until delay_start has passed.
 

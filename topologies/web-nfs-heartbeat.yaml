@@ -39,6 +39,12 @@ stack:
 fencing:
   method: none
 
+limits:
+  - reason: Without fencing, a node that falls silent keeps the service while its peer takes it too.
+    faults: [split, hang, stun, stun-again, cpu-overload, cpu-slow, memory-pressure, daemon-kill, daemon-hang, daemon-respawn-loop]
+  - reason: Heartbeat with haresources does not monitor its resources.
+    faults: [service-kill, service-hang, vip-removed, nfs-stale]
+
 services:
   web:
     group:

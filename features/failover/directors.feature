@@ -62,6 +62,7 @@ Feature: Front-end load balancers
     Given the topology "lvs-keepalived" is up and "web" is answering, with
       """
       stack:
+        adverts_on: heartbeat
         track_scripts:
           clients: {script: "/usr/bin/ping -c 1 -W 1 192.168.70.9", interval: 1s, fall: 2}
       """

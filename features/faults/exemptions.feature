@@ -14,7 +14,10 @@ Feature: Exemptions
 
   # degraded by a fault
   Scenario: Some requests fail for as long as the service network loses packets
-    Given the topology "lvs-keepalived" is up and "web" is answering
+    Given the topology "lvs-keepalived" is up and "web" is answering, with
+      """
+      stack: {adverts_on: heartbeat}
+      """
     When 10 % of the packets on the service network are dropped
     And 60 seconds pass
     And all faults are healed

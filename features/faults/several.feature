@@ -62,7 +62,6 @@ Feature: Repeated and sequential faults
     And the power of the second standby is cut
     Then the active node loses quorum within 10 seconds
     And "webservice" runs nowhere within 30 seconds
-    # With wait_for_all, restoring the expected votes is not enough: votequorum waits for the third node again.
     When all faults are healed
     Then "webservice" answers within 90 seconds
     And no service ran without quorum

@@ -4,7 +4,10 @@ Feature: VRRP split brain
 
   @known_bad
   Scenario: Both directors take the VIP when the switch between them fails
-    Given the topology "lvs-keepalived" is up and "web" is answering
+    Given the topology "lvs-keepalived" is up and "web" is answering, with
+      """
+      stack: {adverts_on: heartbeat}
+      """
     And the invariant "single VIP owner" is expected to be violated
     And the invariant "fence before takeover" is expected to be violated
     And an outage of "web" is expected: its address is on two nodes
@@ -14,7 +17,10 @@ Feature: VRRP split brain
 
   @known_bad
   Scenario: Both directors take the VIP when VRRP advertisements are dropped
-    Given the topology "lvs-keepalived" is up and "web" is answering
+    Given the topology "lvs-keepalived" is up and "web" is answering, with
+      """
+      stack: {adverts_on: heartbeat}
+      """
     And the invariant "single VIP owner" is expected to be violated
     And the invariant "fence before takeover" is expected to be violated
     And an outage of "web" is expected: its address is on two nodes

@@ -155,7 +155,7 @@ Feature: Forgotten changes and values that are too small
   Scenario: A track script with too small a weight does not move the VIP
     Given the topology "lvs-keepalived" is up and "web" is answering, with
       """
-      stack: {track_scripts: {clients: {script: "/usr/bin/ping -c 1 -W 1 192.168.70.9", interval: 1s, fall: 2, weight: -5}}}
+      stack: {adverts_on: heartbeat, track_scripts: {clients: {script: "/usr/bin/ping -c 1 -W 1 192.168.70.9", interval: 1s, fall: 2, weight: -5}}}
       """
     And the invariant "failover budget" is expected to be violated
     When the active node receives at most 16 kbit/s on the service network

@@ -3,7 +3,10 @@ Feature: Mistakes in keepalived setups
 
   @known_bad
   Scenario: A switch port that is slow to forward gives the VIP two owners after a boot
-    Given the topology "lvs-keepalived" is up and "web" is answering
+    Given the topology "lvs-keepalived" is up and "web" is answering, with
+      """
+      stack: {adverts_on: heartbeat}
+      """
     And the invariant "single VIP owner" is expected to be violated
     And the invariant "fence before takeover" is expected to be violated
     And an outage of "web" is expected: its address is on two nodes
@@ -46,7 +49,7 @@ Feature: Mistakes in keepalived setups
   Scenario: A failing track script releases the VIP
     Given the topology "lvs-keepalived" is up and "web" is answering, with
       """
-      stack: {track_scripts: {clients: {script: "/usr/bin/ping -c 1 -W 1 192.168.70.9", interval: 1s, fall: 2, weight: 0}}}
+      stack: {adverts_on: heartbeat, track_scripts: {clients: {script: "/usr/bin/ping -c 1 -W 1 192.168.70.9", interval: 1s, fall: 2, weight: 0}}}
       """
     When the service network of the active node is cut
     Then "web" relocates to the standby within 10 seconds

@@ -165,7 +165,7 @@ class Schedule(Strict):
 
 def topology_key(topology: Topology) -> str:
     """Return a hash of the values of ``topology`` that differ from their defaults, so a new field changes none."""
-    raw = topology.model_dump(mode="json", exclude_defaults=True)
+    raw = topology.model_dump(mode="json", exclude_defaults=True, exclude={"limits"})
     for resource in (resource for service in raw.get("services", {}).values() for resource in service["group"]):
         resource.pop("writable", None)  # it changes the clients, and not the cluster
         for content in resource.get("files", {}).values():

@@ -24,12 +24,22 @@ _START = f"""\
     while ! [ -s $P ]; do [ -d /proc/$! ] || exit 1; sleep 0.05; done
     exit 0 ;;
 """
+# The deep monitor sends a signal and no request, which would also wait for a file system that is rightly frozen.
+_ANSWERS = """\
+answers() {
+    [ "${OCF_CHECK_LEVEL:-0}" -ge 10 ] || return 0
+    : >$P.reply; kill -USR1 $pid
+    until [ -s $P.reply ]; do [ -d /proc/$pid ] || return 7; sleep 0.05; done
+}
+"""
 _SCRIPT = process_agent(
     "ledger",
     "Fenceline's ledger",
     _START,
     {"file": "string", "port": "integer", "sync": "integer", "shared": "integer"},
     settings="P=/run/fenceline-ledger.pid\n",
+    functions=_ANSWERS,
+    check="answers",
 )
 
 

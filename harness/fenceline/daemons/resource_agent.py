@@ -10,7 +10,13 @@ from collections.abc import Mapping
 
 
 def process_agent(
-    name: str, description: str, start: str, parameters: Mapping[str, str], settings: str, functions: str = ""
+    name: str,
+    description: str,
+    start: str,
+    parameters: Mapping[str, str],
+    settings: str,
+    functions: str = "",
+    check: str = ":",
 ) -> str:
     """Return the script of an OCF agent for an application that is a single process.
 
@@ -21,6 +27,7 @@ def process_agent(
         parameters: {parameter name: its OCF type}.
         settings: Shell code that sets P to the path of the PID file.
         functions: Shell functions that ``start`` uses.
+        check: A shell command that the monitor runs while the process ``$pid`` exists. It fails if that is unwell.
     """
     parameter_xml = "\n".join(
         f'<parameter name="{key}"><content type="{kind}"/></parameter>' for key, kind in parameters.items()
@@ -40,7 +47,7 @@ stop)
     while [ -d /proc/$pid ] && [ $n -lt 100 ]; do sleep 0.05; n=$((n+1)); done
     [ -d /proc/$pid ] && kill -9 $pid
     rm -f $P; exit 0 ;;
-monitor|status) alive && exit 0; exit 7 ;;
+monitor|status) alive || exit 7; {check} ;;
 meta-data)
     cat <<X
 <?xml version="1.0"?>

@@ -8,6 +8,8 @@ Usage: ledger.py FILE PORT PIDFILE SYNC SHARED
     GET /ledger    the whole file
     GET /          a health check: 200 once the file system has responded
 
+On SIGUSR1 it writes to PIDFILE.reply, which shows the resource agent that it does not hang.
+
 SYNC 0 skips the fsync, so that acknowledged records can be lost. Tests of the judge use it.
 
 SHARED 1 means that FILE is on a cluster file system and other nodes append to it too. Two things then change:
@@ -21,6 +23,7 @@ SHARED 1 means that FILE is on a cluster file system and other nodes append to i
 
 import fcntl
 import os
+import signal
 import socket
 import sys
 import threading
@@ -144,8 +147,13 @@ def main():
         file.write("ledger")  # so that pgrep -x finds it as "ledger" and not as python3
     server = socket.create_server(("", int(port)), backlog=256)
     ledger = Ledger(path, sync == "1", shared == "1")
-    with open(pidfile, "w") as file:
-        file.write(f"{os.getpid()}\n")
+
+    def write_pid(path):
+        with open(path, "w") as file:
+            file.write(f"{os.getpid()}\n")
+
+    signal.signal(signal.SIGUSR1, lambda *_: write_pid(f"{pidfile}.reply"))
+    write_pid(pidfile)
     node = socket.gethostname().encode()
     # If the file system hangs, every thread hangs. The limit makes further clients wait in the backlog.
     slots = threading.BoundedSemaphore(MAX_CONCURRENT_REQUESTS)

@@ -115,8 +115,8 @@ class Daemon(Strict):
     deep_monitor: Duration = Field(
         0.0,
         description=(
-            "ocf:heartbeat:nginx and ocf:heartbeat:mysql: the interval and timeout of a second monitor, which requests "
-            "the page or runs a query (OCF_CHECK_LEVEL 10); 0: none"
+            "the OCF agents of nginx, MySQL and the ledger: the interval and timeout of a second monitor, which makes "
+            "the application answer (OCF_CHECK_LEVEL 10); 0: none"
         ),
     )
     probe_interval: ProbeInterval = None
@@ -131,7 +131,11 @@ class Daemon(Strict):
 
     @model_validator(mode="after")
     def _check_deep_monitor(self) -> Daemon:
-        if self.deep_monitor and self.agent not in ("ocf:heartbeat:nginx", "ocf:heartbeat:mysql"):
+        if self.deep_monitor and self.agent not in (
+            "ocf:heartbeat:nginx",
+            "ocf:heartbeat:mysql",
+            "ocf:fenceline:ledger",
+        ):
             raise ValueError(f"deep_monitor: {self.agent} has no such monitor; remove it")
         if self.deep_monitor and self.deep_monitor == self.monitor:
             raise ValueError("deep_monitor: Pacemaker tells monitors apart by their interval; choose another one")

@@ -124,6 +124,19 @@ class Network(Strict):
         return address in self.subnet or (self.subnet6 is not None and address in self.subnet6)
 
 
+class Limit(Strict):
+    """Faults that a cluster is not built to survive."""
+
+    reason: SingleLine
+    faults: tuple[Name, ...] = Field(
+        min_length=1,
+        description=(
+            "faults of the nodes that run services, by name; split: whatever keeps running members from hearing each "
+            "other"
+        ),
+    )
+
+
 class TopologyFields(Strict):
     """The fields of a cluster's topology, without the consistency checks that ``Topology`` adds."""
 
@@ -143,6 +156,11 @@ class TopologyFields(Strict):
         (),
         exclude_if=lambda entries: not entries,
         description="what differs from the real cluster, or is not observed; every verdict repeats it",
+    )
+    limits: tuple[Limit, ...] = Field(
+        (),
+        exclude_if=lambda entries: not entries,
+        description="what the cluster is not built to survive; chaos leaves it out, and a campaign's report names it",
     )
     provision: Provision | None = Field(
         None,

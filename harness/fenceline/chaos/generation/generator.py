@@ -45,6 +45,8 @@ _MAX_ATTEMPTS = 8
 _MAX_FIRST_S = 2.0
 #: A numeric parameter is its value in one of the fault's samples (example parameters) times one of these.
 _SCALE_FACTORS = (0.5, 1.0, 1.0, 2.0)
+#: Among the faults of a topology's limits, this stands for any that keep running members from hearing each other.
+_SPLIT = "split"
 
 
 class ScheduleGenerator:
@@ -58,7 +60,7 @@ class ScheduleGenerator:
 
     Raises:
         ScheduleError: If the topology has no such service.
-        FaultError: If no fault of the profile applies to the topology.
+        FaultError: If no fault of the profile applies to the topology, or its limits name an unknown one.
     """
 
     def __init__(
@@ -75,6 +77,9 @@ class ScheduleGenerator:
         self.title, self.changes = title, changes
         self._key, self._version = topology_key(topology), version(DISTRIBUTION)
         self._survivability = Survivability(topology)
+        self._limits = {name for limit in topology.limits for name in limit.faults}
+        for name in sorted(self._limits - {_SPLIT, *FAULTS}):
+            raise FaultError(f"limits of the topology {topology.name}: {FAULTS.unknown_message(name)}")
         self._step_writer = StepWriter(topology, self.service)
         self._moments = failover_moments(topology, self.service)
         self._sample_faults: dict[tuple[str, str, tuple[str, ...]], Any] = {}
@@ -219,7 +224,11 @@ class ScheduleGenerator:
     def _sample_fault(self, name: str, sample: str, order: tuple[str, ...]) -> Any:
         key = name, sample, order
         if key not in self._sample_faults:
-            self._sample_faults[key] = fault_from_sample(RoleMap(self.topology, order, self.service), name, sample)
+            fault = fault_from_sample(RoleMap(self.topology, order, self.service), name, sample)
+            is_elsewhere = fault and fault.targets and set(fault.targets).isdisjoint(self.topology.service_nodes)
+            is_on_storage = fault and fault.impact(self.topology).disturbed  # it hits the service from there
+            is_limit = name in self._limits and (not is_elsewhere or is_on_storage)
+            self._sample_faults[key] = None if is_limit else fault
         return self._sample_faults[key]
 
     def _varied(self, stream: RandomStream, fault: Any) -> Any:
@@ -310,6 +319,8 @@ class ScheduleGenerator:
         ):
             return False
         if any(footprint.clashes(other) for other in others):
+            return False
+        if _SPLIT in self._limits and self._survivability.is_split([footprint, *overlapping]):
             return False
         if self.profile.mode == "survivable":
             return self._survivability.is_survivable([footprint, *overlapping])

@@ -13,7 +13,7 @@ from dataclasses import dataclass
 
 from fenceline.model import common_impacts
 from fenceline.model.impact import Impact
-from fenceline.model.survivability import exemption_reason, legitimate_victims
+from fenceline.model.survivability import exemption_reason, legitimate_victims, partition_victims, poorly_connected
 from fenceline.model.topology import Topology
 
 #: How long a lost node may need to boot and rejoin, in addition to the topology's ``boot_time``.
@@ -75,22 +75,13 @@ class Survivability:
         return end_s + (self.topology.timing.boot_s + REJOIN_S if takes_node_down else SETTLE_S)
 
     def outcomes(self, impact: Impact) -> tuple[Impact, ...]:
-        """Return the possible results of ``impact``: itself, and itself plus each fencing that it justifies.
-
-        A stack that only moves addresses restarts no application, so a disturbed service may stay down on one node.
-        """
+        """Return the possible results of ``impact``: itself, and itself plus each fencing that it justifies."""
         if impact not in self._outcomes:
             topology = self.topology
             victims = () if topology.fencing.method == "none" else sorted(self.victims(impact))
-            not_restarted = sorted(impact.disturbed) if topology.stack.moves_addresses_only else ()
             self._outcomes[impact] = (
                 impact,
                 *(impact | common_impacts.machine_lost(topology, node) for node in victims),
-                *(
-                    impact | Impact(ineligible_for=frozenset({(service, node)}))
-                    for service in not_restarted
-                    for node in topology.preferred_nodes(service)
-                ),
             )
         return self._outcomes[impact]
 
@@ -114,6 +105,12 @@ class Survivability:
         if key not in self._survivable_cache:
             self._survivable_cache[key] = self._check_all_outcomes(footprints)
         return self._survivable_cache[key]
+
+    def is_split(self, footprints: Sequence[Footprint]) -> bool:
+        """Return whether running members may not hear each other while all ``footprints`` are active."""
+        impact = _combined(impact for action in footprints for impact in action.impacts)
+        links = Impact(dead_links=impact.dead_links, lossy_links=impact.lossy_links)
+        return bool(partition_victims(self.topology, links) or poorly_connected(self.topology, links))
 
     def _check_all_outcomes(self, footprints: Sequence[Footprint]) -> bool:
         outcomes_per_action = [

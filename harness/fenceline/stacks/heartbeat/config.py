@@ -100,7 +100,9 @@ def resource_specs(topology: Topology, name: str, service: Service) -> list[str]
 def _resource_spec(topology: Topology, name: str, resource: Resource) -> str:
     """Return the haresources entry of ``resource``. A file system on DRBD has a drbddisk entry before it."""
     if isinstance(resource, Vip):
-        return f"IPaddr2::{resource.address}/{service_subnet(topology).prefixlen}"
+        # Without the interface, a stop leaves the address on one that is down.
+        interface = device(topology, topology.cluster_nodes[0], topology.networks_with("service")[0])
+        return f"IPaddr2::{resource.address}/{service_subnet(topology).prefixlen}/{interface}"
     if isinstance(resource, Filesystem):
         mount = mount_of(topology, resource)
         promoted = f"drbddisk::{resource.drbd} " if resource.drbd is not None else ""

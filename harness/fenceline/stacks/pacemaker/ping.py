@@ -52,13 +52,13 @@ def _add_rule(constraints: ET.Element, service: str, resource: str, topology: To
         rule = ET.SubElement(constraint, "rule", {"id": f"{identity}-rule", "score-attribute": _ATTRIBUTE})
         ET.SubElement(rule, "expression", {"id": f"{identity}-known", "attribute": _ATTRIBUTE, "operation": "defined"})
         return
-    # A node that has just joined has no attribute until ``dampen`` has passed.
     connected_score = str(outweighing_score(topology.services[service]))
     score, comparison = ("-INFINITY", "lt") if ping.rule == "must" else (connected_score, "gte")
     rule = ET.SubElement(constraint, "rule", {"id": f"{identity}-rule", "score": score, "boolean-op": "or"})
-    ET.SubElement(
-        rule, "expression", {"id": f"{identity}-unknown", "attribute": _ATTRIBUTE, "operation": "not_defined"}
-    )
+    # A node that has just joined has no attribute until ``dampen`` has passed. It does not count as connected.
+    if ping.rule == "must":
+        unknown = {"id": f"{identity}-unknown", "attribute": _ATTRIBUTE, "operation": "not_defined"}
+        ET.SubElement(rule, "expression", unknown)
     ET.SubElement(
         rule,
         "expression",

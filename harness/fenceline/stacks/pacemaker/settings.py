@@ -43,7 +43,7 @@ class Ping(Strict):
         description=(
             "must: a service does not run on a node that reaches fewer than `min_reachable` hosts, even if no "
             "other node does; prefer: a service prefers nodes that reach more hosts; relocate: a service leaves such a "
-            "node only if there is a better one, and a node that has not reported yet counts as connected"
+            "node only for one that has reported enough hosts"
         ),
     )
     min_reachable: int = Field(1, ge=1)

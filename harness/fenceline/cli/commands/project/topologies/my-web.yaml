@@ -36,7 +36,7 @@ stack:
   token: 1s                    # Corosync declares a silent node lost after this time
   quorum: {policy: two_node}   # or majority, or qdevice
   # Otherwise a start that failed during a short storage outage keeps the service off that node until a cleanup.
-  resource_defaults: {failure-timeout: 30s}
+  resource_defaults: {failure-timeout: 20s}
   # Otherwise no monitor notices that a node has lost the service network.
   ping: {hosts: [client], rule: relocate, attempts: 1, monitor: 5s, dampen: 8s}
 
