@@ -66,10 +66,12 @@ class NfsServer(DaemonKind):
         seed_client(cast(Topology, topology), node, seed)
 
     def parameters(self, name: str, service: Service) -> dict[str, str]:
-        """Return the agent's parameters. Clients reclaim their state only if all nodes have the same server scope."""
+        """Return the agent's parameters. Clients reclaim their state only if all nodes have the same server scope.
+
+        With nfsv4_only, the agent would leave the rpc.statd of Debian's unit running, and fail to unmount its state.
+        """
         return {
             "nfs_shared_infodir": f"{service.required_filesystem.mountpoint}/{STATE_DIRECTORY}",
-            "nfsv4_only": "1",
             "nfs_no_notify": "1",
             "nfs_server_scope": name,
         }

@@ -19,7 +19,7 @@ _UNIT = "systemd:nfs-server"
 
 
 def server(site: Site) -> Recipe:
-    """Return the recipe for the NFS server. It offers only NFSv4, like the shipped topology."""
+    """Return the recipe for the NFS server."""
     edits = (site.listening_edit("host"),)
     supplied = tuple(
         Supplied(file.source, "/etc/nfs.conf", edits, file.node) for file in site.files(r"(^|/)nfs\.conf$")
@@ -29,7 +29,7 @@ def server(site: Site) -> Recipe:
     state = site.path("nfs_shared_infodir", "")
     return Recipe(
         start_s=5.0,
-        parameters=removed("nfs_init_script", "nfs_ip", "rpcpipefs_dir") | {"nfsv4_only": "1", "nfs_no_notify": "1"},
+        parameters=removed("nfs_init_script", "nfs_ip", "rpcpipefs_dir") | {"nfs_no_notify": "1"},
         before_start=site.if_mounted(state, f"mkdir -p {state}") if state else "",
         supplied=supplied,
         limitation=None if "nfs_server_scope" in site.resource.parameters else _scope_limitation(site.resource),
