@@ -118,7 +118,7 @@ def test_heartbeat_unit_survives_a_self_restart():
     make_stack(topology, {}, "pw", lambda name: True).seed_member("vm01", seed)
     assert seed.files["/etc/systemd/system/heartbeat.service.d/fenceline.conf"][0] == "[Service]\nRemainAfterExit=yes\n"
     assert seed.files["/etc/ha.d/haresources"][0] == (
-        "vm01 drbddisk::r Filesystem::/dev/drbd0::/data::ext3::noatime IPaddr2::192.168.63.150/24 mariadb\n"
+        "vm01 drbddisk::r Filesystem::/dev/drbd0::/data::ext3::noatime IPaddr2::192.168.63.150/24/eth1 mariadb\n"
     )
     assert "/etc/mysql/my.cnf" in seed.files
     # an init script has no parameters

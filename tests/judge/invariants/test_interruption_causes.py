@@ -682,7 +682,7 @@ def test_lossy_links_explain_a_clean_move_only_after_a_lost_membership(lost_at, 
 def test_a_director_may_release_the_address_if_its_own_cable_is_cut_too(pulled, verdict, again):
     """Regression: the verdict was FAIL, because the split had already moved the service once."""
     log = Log(load_topology("lvs-keepalived")).baseline("lb1").ready(1)
-    apart = Impact(dead_links=frozenset({("heartbeat", "lb1", "lb2"), ("heartbeat", "lb2", "lb1")}))
+    apart = Impact(dead_links=frozenset({("service", "lb1", "lb2"), ("service", "lb2", "lb1")}))
     log.add(
         10,
         "fault",
@@ -695,7 +695,7 @@ def test_a_director_may_release_the_address_if_its_own_cable_is_cut_too(pulled, 
         impact=apart.as_dict(),
     ).add(12.1, "fault", None, "fault.injected", id=1).quorum(10.2, "lb1", False)
     for number, node in enumerate(pulled):
-        log.add(10 + 2 * number, "fault", node, "link.down", network="heartbeat")
+        log.add(10 + 2 * number, "fault", node, "link.down", network="service")
     for t, node, present in ((5, "lb1", True), (10.3, "lb1", False), (10.5, "lb2", True), (12.3, "lb2", False)):
         log.add(t, "guest", node, "address", ip="192.168.70.200", present=present)
     if again:

@@ -93,7 +93,7 @@ def test_haresources_has_the_group_in_its_order_on_its_preferred_node():
     node, *entries = config.haresources(changed()).split()
     assert node == "node1"
     assert [entry.partition("::")[0] for entry in entries] == ["IPaddr2", "Filesystem", "OCF"]
-    assert entries[0] == "IPaddr2::192.168.60.200/24"
+    assert entries[0] == "IPaddr2::192.168.60.200/24/eth1"
     device, mountpoint, fstype, options = entries[1].split("::")[1:]
     assert (device, mountpoint, fstype) == ("10.74.3.41:/srv/export/htdoc", "/var/www/html", "nfs")
     assert {"vers=4.2", "hard", "timeo=50", "retrans=2", "noatime"} == set(options.split(","))

@@ -43,7 +43,7 @@ def block(tree, header):
 def test_the_preferred_director_has_the_higher_priority():
     topology = changed()
     assert config.priority(topology, "web", "lb1") > config.priority(topology, "web", "lb2")
-    for node, peer in (("lb1", "10.75.1.12"), ("lb2", "10.75.1.11")):
+    for node, peer in (("lb1", "192.168.70.12"), ("lb2", "192.168.70.11")):
         instance = block(blocks(config.keepalived_conf(topology, node)), "vrrp_instance web")
         assert f"priority {config.priority(topology, 'web', node)}" in instance
         assert block(instance, "unicast_peer") == [peer]

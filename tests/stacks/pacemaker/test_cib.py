@@ -245,7 +245,7 @@ def test_an_impossible_deep_monitor_is_refused(settings, message):
 def test_the_ping_rule_relocate_bans_no_node():
     rule = cib(load_topology("web-iscsi")).find(".//rsc_location/rule")
     assert int(rule.get("score")) > 0
-    assert [expression.get("operation") for expression in rule] == ["not_defined", "gte"]
+    assert [expression.get("operation") for expression in rule] == ["gte"]
 
 
 @pytest.mark.parametrize("name", ["web-iscsi", "ledger-drbd", "kvm-machines", "services-3"])

@@ -44,7 +44,7 @@ def test_majority_and_two_links():
         "ring0_addr": "10.72.1.13",
         "ring1_addr": "10.72.2.13",
     }
-    assert settings["quorum"] == {"provider": "corosync_votequorum", "wait_for_all": "1"}
+    assert settings["quorum"] == {"provider": "corosync_votequorum", "wait_for_all": "0"}
 
 
 def test_a_quorum_device():

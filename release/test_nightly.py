@@ -1,0 +1,40 @@
+"""Failures of nightly campaigns that were caused by our own configuration. script/release-check runs this."""
+
+import subprocess
+
+import pytest
+
+from benchmarks.attach.site import FENCELINE
+
+#: name: (topology, actions)
+CASES = {
+    "a node that has just joined does not count as connected": (
+        "web-iscsi",
+        "{fault: ping-lost, with: {pinged: client}, at: 1s, for: 27s}, "
+        "{fault: software-stop, with: {nodes: [rs-02]}, at: 2s, for: 15s}",
+    ),
+    "two of three nodes do not wait for the third": (
+        "web-bond",
+        "{fault: interface-down, with: {node: rs-02, networks: [heartbeat]}, at: 300ms, for: 10.4s}, "
+        "{fault: daemon-hang, with: {node: the node that serves now, daemon: corosync}, at: 4.8s, for: 15.7s}, "
+        "{fault: shutdown, with: {node: rs-01}, at: 17.8s}",
+    ),
+    "a hung ledger is noticed": (
+        "ledger-iscsi",
+        "{fault: service-hang, with: {node: the active node, service: ledger}, at: 2s}",
+    ),
+    "the address leaves an interface that is down": (
+        "mysql-drbd-heartbeat",
+        "{fault: interface-down, with: {node: vm01, networks: [service]}, at: 2s, for: 22s}",
+    ),
+}
+
+
+@pytest.mark.parametrize("name", CASES)
+def test_the_shipped_topology_survives(tmp_path, name):
+    topology, actions = CASES[name]
+    schedule = f"topology: {topology}\nseed: 1\nlength: 45s\nprobe_interval: 100ms\nactions: [{actions}]\n"
+    (tmp_path / "case.yaml").write_text(schedule)
+    subprocess.run(
+        [FENCELINE, "chaos", "replay", "case.yaml", "--driver=virtual"], cwd=tmp_path, timeout=1200, check=True
+    )
