@@ -10,9 +10,11 @@ import textwrap
 from collections import Counter, defaultdict
 
 from fenceline.core.terminal import printable
+from fenceline.judge.registry import INVARIANTS
 from fenceline.model.verdict import (
     CheckResult,
     ExemptionUse,
+    Harm,
     Incident,
     Judgement,
     Outage,
@@ -157,8 +159,9 @@ def headline(judgement: Judgement, has_client: bool = True) -> str:
 
 
 def violations(judgement: Judgement) -> list[CheckResult]:
-    """Return the violated checks, expected or not. Unexpected ones come first, and safety before liveness."""
+    """Return the violated checks, expected or not. Unexpected ones come first: lost writes, safety, liveness."""
     failed = [result for result in judgement.results if result.verdict is Verdict.FAIL]
+    failed.sort(key=lambda result: result.check not in INVARIANTS or INVARIANTS[result.check].harm != Harm.DATA_LOSS)
     return failed + [result for result in judgement.results if result.is_expected_violation]
 
 

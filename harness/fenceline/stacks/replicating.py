@@ -213,5 +213,9 @@ def vip_waits(failure: Failure, primary: str, since: Span) -> Iterator[Wait]:
     said = cited(next((line for line in lines if "keepalived" in (line.source + line.line).lower()), None))
     settings = failure.settings.quote("keepalived.conf", "script", "interval", "rise", "advert_int", node=primary)
     for span in times_of(held).complement() & [since]:
-        cause = Cause(f"{primary} had been promoted, but keepalived had not given it the address{said}", settings)
+        cause = Cause(
+            "address-not-moved",
+            f"{primary} had been promoted, but keepalived had not given it the address{said}",
+            settings,
+        )
         yield Wait(span, cause, is_obstacle=span.seconds > _VIP_MOVE_S)

@@ -136,3 +136,20 @@ redis-conf-not-writable:
 secondary-address-lost:
   names: ["192.168.71.201"]
   xfail: "the loss of an address on a director that stays MASTER has no cause"
+address-before-export:
+  names: ["had the address while nfs-export was not running", "the order of the group"]
+  omits: ["grace"]
+read-only-after-blip:
+  names: ["Remounting filesystem read-only", "replacement_timeout = 5", "OCF_CHECK_LEVEL", "is cheaper"]
+  omits: ["nobody wrote"]
+scsi-fencing-busy-mount:
+  names: ["only from its disks", "ledger-filesystem failed there", "fence_scsi"]
+hung-nginx-unnoticed:
+  names: ["reported no failure", "OCF_CHECK_LEVEL"]
+hung-nginx:
+  names: ["reported success, but left it active"]
+remote-exits:
+  names: ["decided to fence remote1"]
+paused-watchdog:
+  names: ["paused with its machine"]
+  omits: ["msgwait"]

@@ -18,26 +18,38 @@ class Cause:
     """A cause that the run shows.
 
     Attributes:
+        name: The same for every run with this cause, such as "operation-slow:nginx:stop". Baselines quote it, so keep
+            it stable. Its first word is a key of causes.yaml (see ``advice``), and ``joined`` combines several names.
         text: A clause in lower case, such as "the start of web-daemon on rs-02 failed".
         settings: The settings that govern it with their values, as a phrase that follows "Look at". May be empty.
     """
 
+    name: str
     text: str
     settings: str = ""
 
 
 @dataclass(frozen=True, slots=True)
 class Wait:
-    """A ``span`` in which ``cause`` held the service up. An obstacle is no part of an ordinary failover."""
+    """A ``span`` in which ``cause`` held the service up. An obstacle is no part of an ordinary failover.
+
+    A trigger ended in an error, to which the later waits reacted.
+    """
 
     span: Span
     cause: Cause
     is_obstacle: bool = False
+    is_trigger: bool = False
 
 
 def listed(*phrases: object) -> str:
     """Join those ``phrases`` that are neither empty nor None, for ``Cause.settings``."""
     return ", and ".join(dict.fromkeys(str(phrase) for phrase in phrases if phrase))
+
+
+def joined(*names: object) -> str:
+    """Return the ``Cause.name`` for those ``names`` together that are neither empty nor None."""
+    return "+".join(dict.fromkeys(part for name in names if name for part in str(name).split("+")))
 
 
 class Diagnosis:

@@ -9,14 +9,16 @@ from dataclasses import dataclass
 from functools import cached_property
 
 from fenceline.core.clock import SECOND
+from fenceline.judge.expectations.decision import outcomes
+from fenceline.judge.expectations.predicates import PREDICATES, Mode
 from fenceline.judge.registry import INVARIANTS
 from fenceline.judge.timeline.causes import COMMAND, causes_of
 from fenceline.judge.timeline.fault_records import FaultRecord, fault_records
 from fenceline.judge.timeline.history import History, first, first_ns
-from fenceline.judge.timeline.intervals import IntervalSet, Span
+from fenceline.judge.timeline.intervals import FOREVER, IntervalSet, Span
 from fenceline.judge.timeline.resources import ownership_keys
 from fenceline.model.event import Decision, Healing, LoggedLine, Ready, Step
-from fenceline.model.verdict import CheckResult, Harm, Incident, Problem
+from fenceline.model.verdict import CheckResult, Harm, Incident, Problem, Verdict
 from fenceline.report.explanation.new_lines import NewLines
 from fenceline.report.explanation.node_settings import NodeSettings
 from fenceline.report.merged_log import fault_text
@@ -36,6 +38,7 @@ class Failure:
     """A ``problem`` in ``run``, and what it means. ``harm`` is None for a check that does not say, such as a user's.
 
     ``end_ns`` is the end of the period that can explain the problem, and ``incident`` the downtime that it is about.
+    With ``is_error``, the harm is that requests failed at the end of that period, and not for how long.
     """
 
     run: RunRecord
@@ -43,6 +46,7 @@ class Failure:
     problem: Problem
     end_ns: int
     incident: Incident | None = None
+    is_error: bool = False
 
     @property
     def history(self) -> History:
@@ -181,24 +185,62 @@ def failure_of(run: RunRecord) -> Failure | None:
             return None
         span = history.span_of(longest)
         return Failure(run, Harm.DOWNTIME, Problem(span.start_ns, span.end_ns, ""), span.end_ns, longest)
-    result, harm = violated[0], _harm_of(violated[0])
-    at_ns = result.at_ns or history.end_ns
-    problem = first(result.problems) or Problem(at_ns, at_ns, result.reason)
+    return failure_at(run, violated[0], problems_of(run, violated[0])[0])
+
+
+def problems_of(run: RunRecord, result: CheckResult) -> tuple[Problem, ...]:
+    """Return the problems of a failed check. A plug-in that does not use ``Tally`` may have listed none."""
+    at_ns = result.at_ns or run.history.end_ns
+    return result.problems or (Problem(at_ns, at_ns, result.reason),)
+
+
+def failure_at(run: RunRecord, result: CheckResult, problem: Problem) -> Failure:
+    """Return the failure for one ``problem`` of the violated check ``result``."""
+    history, at_ns = run.history, problem.start_ns
+    seen_ns = _first_evidence_ns(history, problem) if result.check == "steps" else None
+    harm = _harm_of(result) or _observed_harm(run, problem)
     if harm is Harm.DOWNTIME and (incident := _incident_of(run, result, problem)):
+        if seen_ns is not None and seen_ns in history.span_of(incident):  # whatever came later cannot be the cause
+            return Failure(run, harm, problem, seen_ns + SECOND // 5, incident, is_error=True)
         healing_ns = first_ns(event for event in history.of(Healing) if event.t_ns > incident.start_ns)
         return Failure(run, harm, problem, min(history.span_of(incident).end_ns, healing_ns), incident)
     if harm is Harm.NO_FENCING and result.check in INVARIANTS:  # dated by the loss of the node
         return Failure(run, harm, problem, max(at_ns, min(first_ns(history.of(Healing)), history.end_ns)))
     # A lost write is dated by its acknowledgement, but was lost at some time before the client read it back.
     is_safety = result.check in INVARIANTS and INVARIANTS[result.check].safety
-    evidence = (entry for entry in result.evidence if entry["source"] == "client" or not is_safety)
-    return Failure(run, harm, problem, max([at_ns, *(entry["t_ns"] for entry in evidence)]))
+    evidence_ns = (entry["t_ns"] for entry in result.evidence if entry["source"] == "client" or not is_safety)
+    # The evidence is that of all the check's problems.
+    next_ns = min((other.start_ns for other in result.problems if other.start_ns > problem.end_ns), default=FOREVER)
+    own_ns = (t_ns for t_ns in evidence_ns if t_ns < next_ns or harm is Harm.DATA_LOSS)
+    return Failure(run, harm, problem, max([at_ns, *own_ns]))
+
+
+def _first_evidence_ns(history: History, problem: Problem) -> int | None:
+    """Return when something happened that a step has forbidden, if that was before the step failed."""
+    return first(
+        at_ns
+        for expectation, outcome in outcomes(history)
+        if expectation.t_ns == problem.start_ns and outcome.verdict is Verdict.FAIL
+        if PREDICATES[expectation.predicate].mode is not Mode.EVENTUALLY
+        if (at_ns := outcome.observation.at_ns or FOREVER) < expectation.t_ns
+    )
 
 
 def _harm_of(result: CheckResult) -> Harm | None:
     if result.check in INVARIANTS:
         return INVARIANTS[result.check].harm
     return first(harm for entry in result.evidence[:1] for harm in Harm if entry["data"].get("harm") == harm)
+
+
+def _observed_harm(run: RunRecord, problem: Problem) -> Harm | None:
+    """Return what was wrong with the cluster when a check failed that does not say what it means."""
+    history, at_ns = run.history, problem.start_ns
+    for name, service in history.topology.services.items():
+        for key in ownership_keys(history.topology, name) if service.active == "one" else ():
+            if len({held.node for held in history.while_running(history.held(key)) if at_ns in held.span}) > 1:
+                return Harm.TWO_OWNERS
+    is_down = any(at_ns in history.span_of(incident) for incident in run.judgement.incidents)
+    return Harm.DOWNTIME if is_down else None
 
 
 def _incident_of(run: RunRecord, result: CheckResult, problem: Problem) -> Incident | None:

@@ -12,6 +12,8 @@ from fenceline.model.node_logs import LIVE, SETTINGS_FILE
 from fenceline.model.run_folder import read_run_file
 
 _MAX_LINE_LENGTH = 160
+#: A colon ends the path of a line, except in a folder that is named after an IQN (RFC 3720).
+_COLON_IN_PATH = re.compile(r"[^:]*/iqn\.[^/]*/")
 
 
 @dataclass(frozen=True, slots=True)
@@ -45,7 +47,9 @@ class NodeSettings:
     def _add(self, node: str, content: str) -> None:
         section = ""
         for line in content.splitlines():
-            path, _, raw = line.partition(":")
+            start = _COLON_IN_PATH.match(line)
+            path = line[: line.find(":", start.end() if start else 0)]
+            raw = line[len(path) + 1 :]
             text = " ".join(raw.split()).rstrip(";{ ")[:_MAX_LINE_LENGTH]
             section = section if raw[:1].isspace() else text
             self._settings.append(Setting(node, path, section, text.replace('"', "") if path == LIVE else text))

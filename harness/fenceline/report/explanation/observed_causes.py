@@ -25,7 +25,10 @@ class ObservedCauses(Diagnosis):
         failure = self.failure
         for record in failure.faults:
             if failure.service in record.impact.stopped:
-                yield Wait(record.span, Cause(f"no node could serve because of {failure.fault_name(record)}"))
+                yield Wait(
+                    record.span,
+                    Cause("no-node-could-serve", f"no node could serve because of {failure.fault_name(record)}"),
+                )
         keys = resource_keys(self.topology.services[failure.service])
         for node in self.topology.service_nodes:
             held = [interval for interval in self.history.held_any(keys, node) if interval.key[0] == "address"]
@@ -37,7 +40,7 @@ class ObservedCauses(Diagnosis):
                 )
                 said = failure.complaint(Span(failure.span.start_ns, span.end_ns), node, failure.service_terms)
                 text = f"{node} had the address, but {state}{said or '; the reason was not found in its logs'}"
-                yield Wait(span, Cause(text))
+                yield Wait(span, Cause("requests-failed", text))
 
     def _error(self, span: Span) -> str:
         requests = events_of(Request, self.history.events_of("reply", "append"))
@@ -60,16 +63,16 @@ class ObservedCauses(Diagnosis):
         if (absent := self.absent_node()) is None:
             for line in failure.logged(rf"^Failed to start (?:{'|'.join(map(re.escape, units))})\b")[-1:]:
                 said = failure.complaint(Span(failure.span.start_ns, line.t_ns), line.node, units)
-                yield Cause(f"the cluster software failed to start on {line.node}{said}")
+                yield Cause("software-not-started", f"the cluster software failed to start on {line.node}{said}")
             return
         node, since = absent
         if self.history.power_at(node, since.end_ns) == OFF:
-            yield Cause(f"{node} was still off")
+            yield Cause("node-off", f"{node} was still off")
         elif said := failure.complaint(since, node, units):
-            yield Cause(f"{node} was running, but did not rejoin{said}")
+            yield Cause("not-rejoined", f"{node} was running, but did not rejoin{said}")
         elif self.history.boots(node, since) and not self._has_logged(node, since, units):
             text = f"{node} booted, but its cluster software logged nothing in the next {since.seconds:.0f} s"
-            yield Cause(text, f"whether {node} starts {' and '.join(units)} at boot")
+            yield Cause("software-not-enabled", text, f"whether {node} starts {' and '.join(units)} at boot")
 
     def _has_logged(self, node: str, span: Span, programs: tuple[str, ...]) -> bool:
         lines = self.failure.logged("", node, span)
@@ -78,4 +81,6 @@ class ObservedCauses(Diagnosis):
 
 def unflushed(node: str, setting: str) -> Cause:
     """Return the cause of a data loss on ``node``, which had a ``setting`` that matches ``UNFLUSHED``."""
-    return Cause(f"{node} acknowledged writes before they were on its disk, and then lost power", setting)
+    return Cause(
+        "unflushed-writes", f"{node} acknowledged writes before they were on its disk, and then lost power", setting
+    )

@@ -11,6 +11,7 @@ from fenceline.judge.timeline.history import first
 from fenceline.model.event import ArpSent, FaultHealed, Step
 from fenceline.model.storage import storage_kinds_in
 from fenceline.model.verdict import Harm, Judgement, Verdict
+from fenceline.report.explanation.advice import advice_for
 from fenceline.report.explanation.diagnosis import Cause, Diagnosis, listed
 from fenceline.report.explanation.failure import Failure
 from fenceline.report.explanation.observed_causes import ObservedCauses
@@ -24,21 +25,26 @@ _NOT_SHOWN = "The run does not show the cause"
 
 
 def opening(failure: Failure) -> tuple[str, ...]:
-    """Return two or three sentences. The second says so if the run does not show the cause."""
+    """Return sentences on the harm, on its cause or that the run does not show it, and on the settings."""
     run = failure.run
-    harm = lead_text(run.judgement, run.history.has("reply")).rstrip(".") + "."
-    is_violated = bool(violations(run.judgement))
+    return lead_text(run.judgement, run.history.has("reply")).rstrip(".") + ".", *diagnose(failure)[1]
+
+
+def diagnose(failure: Failure) -> tuple[Cause | None, tuple[str, ...]]:
+    """Return the cause of ``failure`` if the run shows it, and the sentences that explain it."""
+    judgement = failure.run.judgement
+    is_violated = bool(violations(judgement))
     try:
         cause = first(_causes(failure)) if failure.service else None
     except (ValueError, TypeError, LookupError, OverflowError) as error:  # the guests' logs may hold anything
-        return harm, f"The search for the cause failed: {error!r}."
+        return None, (f"The search for the cause failed: {error!r}.",)
     if cause is None:
-        return (harm, f"{_NOT_SHOWN}{_longest_phase(failure)}.") if is_violated else (harm,)
-    settings = (
-        [f"Look at {cause.settings}."] if cause.settings and (is_violated or is_near_budget(run.judgement)) else []
-    )
+        return None, (f"{_NOT_SHOWN}{_longest_phase(failure)}.",) if is_violated else ()
     label = ("Cause" if failure.harm else "Possible cause") if is_violated else "Longest wait"
-    return harm, f"{label}: {cause.text}.", *settings
+    if not cause.settings or not (is_violated or is_near_budget(judgement)):
+        return cause, (f"{label}: {cause.text}.",)
+    purpose = advice_for(cause, diagnoses_of(failure)).purpose
+    return cause, (f"{label}: {cause.text}.", f"Look at {cause.settings}. {purpose}".strip())
 
 
 def is_near_budget(judgement: Judgement) -> bool:
@@ -47,11 +53,15 @@ def is_near_budget(judgement: Judgement) -> bool:
     return judgement.verdict is Verdict.UNKNOWN and deciding is not None and deciding.check == "failover budget"
 
 
-def _causes(failure: Failure) -> Iterator[Cause]:
+def diagnoses_of(failure: Failure) -> list[Diagnosis]:
+    """Return the diagnoses of the storage, of the stack, and of Fenceline's own observations."""
     topology = failure.history.topology
     storage = [found for kind in storage_kinds_in(topology) if (found := kind.diagnosis(failure))]
-    stack = topology.stack.diagnosis(failure) or Diagnosis(failure)
-    diagnoses: list[Diagnosis] = [*storage, stack, ObservedCauses(failure)]
+    return [*storage, topology.stack.diagnosis(failure) or Diagnosis(failure), ObservedCauses(failure)]
+
+
+def _causes(failure: Failure) -> Iterator[Cause]:
+    *storage, stack, _ = diagnoses = diagnoses_of(failure)
     match failure.harm:
         case Harm.DOWNTIME:
             if _has_stayed(failure):
@@ -96,7 +106,7 @@ def _longest_wait(failure: Failure, diagnoses: list[Diagnosis]) -> Iterator[Caus
     """Divide the downtime among the waits, and yield the obstacle that remained, or else what took longest."""
     unexplained, total_s = failure.downtime, failure.down_s(failure.downtime)
     seconds: dict[Cause, float] = defaultdict(float)
-    obstacles, last_ns = set(), failure.end_ns - SECOND // 10
+    obstacles, triggers, last_ns = set(), [], failure.end_ns - SECOND // 10
     is_over = failure.incident is not None and failure.incident.end_ns == failure.end_ns
     for wait in chain.from_iterable(diagnosis.waits() for diagnosis in diagnoses):
         share = unexplained & [wait.span]
@@ -106,6 +116,7 @@ def _longest_wait(failure: Failure, diagnoses: list[Diagnosis]) -> Iterator[Caus
         unexplained -= share
         seconds[wait.cause] += failure.down_s(share)
         obstacles |= {wait.cause} if wait.is_obstacle else set()
+        triggers += [wait.cause] * wait.is_trigger
     if _returned_with_its_node(failure):
         yield from sorted(
             (cause for cause in seconds if cause in obstacles and seconds[cause] > _MIN_OBSTACLE_S),
@@ -115,8 +126,9 @@ def _longest_wait(failure: Failure, diagnoses: list[Diagnosis]) -> Iterator[Caus
     large = sorted(large, key=lambda cause: -seconds[cause] * (2 if cause in obstacles else 1))[:2]
     named = [cause for cause in large if 2 * seconds[cause] > seconds[large[0]]]
     if sum(seconds[cause] for cause in named) > _MIN_EXPLAINED * total_s or obstacles.intersection(named):
-        text = "; and ".join(f"for {seconds[cause]:.1f} s, {cause.text}" for cause in named)
-        yield Cause(text, listed(*(cause.settings for cause in named)))
+        chain_of_causes = [*(cause for cause in triggers[:1] if cause not in named and seconds[cause]), *named]
+        text = "; and ".join(f"for {seconds[cause]:.1f} s, {cause.text}" for cause in chain_of_causes)
+        yield Cause(named[0].name, text, listed(*(cause.settings for cause in chain_of_causes)))
 
 
 def _returned_with_its_node(failure: Failure) -> bool:
@@ -131,7 +143,11 @@ def _unannounced(failure: Failure, stack: Diagnosis) -> Iterator[Cause]:
     if node != failure.old_owner and failure.history.has("wire.watch"):
         fate = "its announcements did not reach the router" if sent else "did not announce it"
         text = f"{node} took the address, but {fate}, so neighbours kept the old owner's MAC address"
-        yield Cause(text + ("" if sent else failure.complaint(span, node, ["arp"])), stack.announcement_settings())
+        yield Cause(
+            "unannounced",
+            text + ("" if sent else failure.complaint(span, node, ["arp"])),
+            stack.announcement_settings(),
+        )
 
 
 def _longest_phase(failure: Failure) -> str:

@@ -23,14 +23,21 @@ class HeartbeatDiagnosis(Diagnosis):
         failure = self.failure
         if detection := self.member_detection():
             node, span = detection
-            yield Wait(span, Cause(f"Heartbeat had not yet declared {node} dead", self._directives("deadtime")))
+            yield Wait(
+                span,
+                Cause("member-detection", f"Heartbeat had not yet declared {node} dead", self._directives("deadtime")),
+            )
         yield from self._fencings()
         yield from self._scripts()
         reactions = failure.decisions("operation.begin", failure.outage.widened(SECOND))
         for node in self.topology.cluster_nodes:
             for boot in self.history.boots(node, failure.outage):
                 if self.running_nodes(boot.t_ns + SECOND) == [node]:
-                    cause = Cause(f"{node} had booted alone, and waited for its peer", self._directives("initdead"))
+                    cause = Cause(
+                        "initial-wait",
+                        f"{node} had booted alone, and waited for its peer",
+                        self._directives("initdead"),
+                    )
                     yield Wait(Span(boot.t_ns, first_ns(event for event in reactions if event.t_ns > boot.t_ns)), cause)
         lost = {event.member for event in failure.decisions("member.lost")}  # ping nodes too
         if failure.incident and not (detection or lost.intersection(self.topology.cluster_nodes)):
@@ -45,7 +52,11 @@ class HeartbeatDiagnosis(Diagnosis):
             )
             text = filled("{node} waited for the fencing of {target}", begin) + (", which failed" if has_failed else "")
             said = self.failure.complaint(span, begin.node, ["ipmi", "stonith"])
-            yield Wait(span, Cause(text + said, "the device and credentials of `stonith_host` in ha.cf"), has_failed)
+            yield Wait(
+                span,
+                Cause("fencing-wait", text + said, "the device and credentials of `stonith_host` in ha.cf"),
+                has_failed,
+            )
 
     def _scripts(self) -> Iterator[Wait]:
         """Yield the resource scripts that failed or were slow. Most log no end, but the next one follows at once."""
@@ -64,33 +75,49 @@ class HeartbeatDiagnosis(Diagnosis):
             if end in ends and end and not end.has_succeeded:
                 is_application = any(term in script for term in failure.service_terms)
                 where = f"the configuration of {script}" if is_application else "that resource in haresources"
-                yield Wait(Span(begin.t_ns), Cause(f"{name} failed{said}", f"{where} on {begin.node}"), True)
+                yield Wait(
+                    Span(begin.t_ns),
+                    Cause(f"script-failed:{script}", f"{name} failed{said}", f"{where} on {begin.node}"),
+                    True,
+                )
             elif span.seconds >= SLOW_S:
-                yield Wait(span, Cause(f"Heartbeat waited for {name}{said}"))
+                yield Wait(span, Cause(f"script-slow:{script}", f"Heartbeat waited for {name}{said}"))
         for line in failure.logged("Cannot locate resource script|Giving up resources due to"):
-            yield Wait(Span(line.t_ns), Cause(f"{line.node} could not start the service{cited(line)}"), True)
+            yield Wait(
+                Span(line.t_ns),
+                Cause("service-not-started", f"{line.node} could not start the service{cited(line)}"),
+                True,
+            )
 
     def _unnoticed(self) -> Cause:
         failure = self.failure
         text = f"Heartbeat did not react to {failure.fault_name(failure.fault_before(failure.outage.start_ns))}"
         networks = self.topology.networks_with("service")
         if not any(self.history.cable_cuts(failure.old_owner or "", net) & [failure.outage] for net in networks):
-            return Cause(f"{text}, because it does not monitor the resources in haresources")
+            return Cause("no-monitor", f"{text}, because it does not monitor the resources in haresources")
         if self._directives("node") and not self._directives("respawn .*ipfail"):
-            return Cause(f"{text}, because nothing watches the service network", "ipfail, which ha.cf does not start")
-        return Cause(text, self._directives("deadping", "ping", "ping_group"))
+            return Cause(
+                "no-link-monitor",
+                f"{text}, because nothing watches the service network",
+                "ipfail, which ha.cf does not start",
+            )
+        return Cause("link-monitor-slow", text, self._directives("deadping", "ping", "ping_group"))
 
     def why_interrupted(self) -> Iterator[Cause]:
         failure = self.failure
         for line in failure.logged("Resource STOP failure"):
             said = failure.complaint(Span(failure.span.start_ns, line.t_ns), line.node, failure.service_terms)
-            yield Cause(f"{line.node} rebooted itself, because a resource did not stop{said}")
+            yield Cause("stop-failed", f"{line.node} rebooted itself, because a resource did not stop{said}")
         if (node := self.failback()) and (setting := self._directives("auto_failback (?:on|yes|legacy)", node=node)):
-            yield Cause(f"{node} came back and took its resources back", setting)
+            yield Cause("failback", f"{node} came back and took its resources back", setting)
         if loss := self.loss_of_live_member():
-            yield Cause(loss, self._directives("deadtime"))
+            yield Cause("live-member-lost", loss, self._directives("deadtime"))
         for line in failure.logged("Giving up because|We are dead"):
-            yield Cause(f"ipfail moved the service{cited(line)}", self._directives("deadping", "ping", "ping_group"))
+            yield Cause(
+                "ping-lost",
+                f"ipfail moved the service{cited(line)}",
+                self._directives("deadping", "ping", "ping_group"),
+            )
 
     def why_two_owners(self) -> Iterator[Cause]:
         failure = self.failure
@@ -99,15 +126,23 @@ class HeartbeatDiagnosis(Diagnosis):
             loss = self.loss_of_live_member() or f"{event.node} declared its peer dead"
             is_brief = any(record.begin.lasts_s for record in failure.faults)
             settings = listed("`stonith_host`, which ha.cf lacks", is_brief and self._directives("deadtime"))
-            yield Cause(f"{loss}, and took over without fencing it, because it has no STONITH device", settings)
+            yield Cause(
+                "no-fencing", f"{loss}, and took over without fencing it, because it has no STONITH device", settings
+            )
 
     def why_not_recovered(self) -> Iterator[Cause]:
         for line in self.failure.logged("failed authentication|Invalid authentication"):
-            yield Cause(f"the nodes rejected each other's heartbeats{cited(line)}", "/etc/ha.d/authkeys on both nodes")
+            yield Cause(
+                "keys-differ",
+                f"the nodes rejected each other's heartbeats{cited(line)}",
+                "/etc/ha.d/authkeys on both nodes",
+            )
         if difference := self.failure.settings.difference("/ha.cf", "udpport"):
-            yield Cause("the nodes did not hear each other, because they use different ports", difference)
+            yield Cause(
+                "ports-differ", "the nodes did not hear each other, because they use different ports", difference
+            )
 
     def why_not_moved(self) -> Iterator[Cause]:
         has_moved = self.failure.owner_at(self.failure.problem.end_ns) != self.failure.old_owner
         if has_moved and (setting := self._directives("auto_failback (?:off|no)")):
-            yield Cause(f"{self.failure.old_owner} did not ask for its resources back", setting)
+            yield Cause("no-failback", f"{self.failure.old_owner} did not ask for its resources back", setting)

@@ -53,10 +53,15 @@ class KeepalivedDiagnosis(Diagnosis):
             running = set(self.running_nodes((span & since).scaled(0.5).end_ns)) & set(self.topology.cluster_nodes)
             if running <= {owner}:
                 if has_left or not running:
-                    yield Wait(span, Cause("no backup was running"), is_obstacle=True)
+                    yield Wait(span, Cause("no-backup", "no backup was running"), is_obstacle=True)
             elif has_left or owner not in running:
                 settings = self._instance("advert_int", "down_timer_adverts")
-                yield Wait(span, Cause(f"the backup waited for the advertisements of {owner} to time out", settings))
+                yield Wait(
+                    span,
+                    Cause(
+                        "member-detection", f"the backup waited for the advertisements of {owner} to time out", settings
+                    ),
+                )
         check = first(self._failed_scripts(owner, since))
         if check and not has_left:
             yield Wait(Span(check.t_ns, until_takeover.end_ns), self._stayed_master(check), is_obstacle=True)
@@ -71,7 +76,7 @@ class KeepalivedDiagnosis(Diagnosis):
     def _dead_real_server(self, since: Span) -> Iterator[Wait]:
         failure = self.failure
         if all(self.history.power_at(node, since.scaled(0.5).end_ns) != ON for node in self._real_servers):
-            yield Wait(since, Cause("no real server was running"), is_obstacle=True)
+            yield Wait(since, Cause("no-real-server", "no real server was running"), is_obstacle=True)
         removed_ns = first_ns(failure.logged("Removing service| is DOWN", failure.old_owner, since))
         checks = failure.settings.quote(_CONF, "delay_loop", "retry", "delay_before_retry", "TCP_CHECK")
         fault = failure.fault_name(failure.fault_before(since.start_ns))
@@ -81,9 +86,12 @@ class KeepalivedDiagnosis(Diagnosis):
         ):
             text = f"a real server failed its clients after {fault}, but no health check removed it"
             checks = failure.settings.quote(_CONF, "TCP_CHECK", "HTTP_GET", "delay_loop") or checks
-        yield Wait(Span(since.start_ns, removed_ns), Cause(text, checks or failure.settings.quote("haproxy", "server")))
+        yield Wait(
+            Span(since.start_ns, removed_ns),
+            Cause("real-server-detection", text, checks or failure.settings.quote("haproxy", "server")),
+        )
         if persistence := failure.settings.quote(_CONF, "persistence_timeout", "inhibit_on_failure"):
-            yield Wait(since, Cause("clients stayed bound to the failed real server", persistence))
+            yield Wait(since, Cause("persistence", "clients stayed bound to the failed real server", persistence))
 
     def _without_real_servers(self) -> Iterator[Wait]:
         """Yield the time in which the last master forwarded nothing, because its checks had removed real servers."""
@@ -94,7 +102,9 @@ class KeepalivedDiagnosis(Diagnosis):
             said = cited(first(failure.logged("(?i)error|fail|timeout", node, Span(lost.t_ns - SECOND, lost.t_ns))))
             keys = "path", "status_code", "digest", "connect_port", "misc_path", "quorum"
             settings = failure.settings.quote(_CONF, *keys, node=node, section="^virtual_server")
-            cause = Cause(f"the health checks of {node} had left it too few real servers{said}", settings)
+            cause = Cause(
+                "real-servers-removed", f"the health checks of {node} had left it too few real servers{said}", settings
+            )
             yield Wait(Span(lost.t_ns), cause, is_obstacle=True)
 
     def _unable_backups(self, span: Span) -> Iterator[Wait]:
@@ -108,12 +118,22 @@ class KeepalivedDiagnosis(Diagnosis):
             script = self._script(check.check, "script", node=node) if check else ""
             if last and "FAULT" in last.line:
                 why = failure.logged("VRRP_Script|down|track", node, Span(last.t_ns - SECOND, last.t_ns))[-1:]
-                causes.append(Cause(f"the backup {node} was in the FAULT state{cited(first(why))}", script))
+                causes.append(
+                    Cause("backup-in-fault", f"the backup {node} was in the FAULT state{cited(first(why))}", script)
+                )
             elif last and check and last.line.startswith("Starting"):
-                causes.append(Cause(filled("the check {check} had failed on {node} from the start", check), script))
+                causes.append(
+                    Cause(
+                        "backup-check-failed",
+                        filled("the check {check} had failed on {node} from the start", check),
+                        script,
+                    )
+                )
             elif last and "Entering" not in last.line:
                 said = failure.complaint(failure.span, node, ["keepalived"])
-                causes.append(Cause(f"VRRP was not running on the backup {node}{said or cited(last)}"))
+                causes.append(
+                    Cause("backup-not-running", f"VRRP was not running on the backup {node}{said or cited(last)}")
+                )
         if causes and len(causes) == len(backups):
             yield Wait(span, causes[0], is_obstacle=True)
 
@@ -121,14 +141,16 @@ class KeepalivedDiagnosis(Diagnosis):
         text = filled("the check {check} failed on {node}, but that only lowered its priority", check)
         changes = [event for event in self.failure.decisions("vrrp.priority") if event.node == check.node]
         if not changes:
-            return Cause(filled("the check {check} failed on {node}, but it stayed master", check))
+            return Cause("stayed-master", filled("the check {check} failed on {node}, but it stayed master", check))
         priority = changes[-1].priority
         others = [entry.value for entry in self.failure.settings.all(_CONF, "priority") if entry.node != check.node]
         weight = self._script(check.check, "weight", node=check.node)
         if others and all(other.zfill(3) <= priority.zfill(3) for other in others):
-            return Cause(f"{text} to {priority}, which is not below the backup's {others[0]}", weight)
+            return Cause(
+                "weight-too-small", f"{text} to {priority}, which is not below the backup's {others[0]}", weight
+            )
         settings = listed(self._instance("nopreempt", "preempt_delay"), weight)
-        return Cause(f"{text} to {priority}, and the backup did not preempt it", settings)
+        return Cause("no-preemption", f"{text} to {priority}, and the backup did not preempt it", settings)
 
     def _unnoticed(self, fault: str, check: Decision | None) -> Cause:
         settings, owner = self.failure.settings, self.failure.old_owner
@@ -137,21 +159,23 @@ class KeepalivedDiagnosis(Diagnosis):
         names = [check.check] if check else [words[1] for words in sections]
         keys = ("interval", "fall") if check else ("script", "interval", "fall")
         if self._instance("priority") and not self._instance("track_script|track_process", node=owner):
-            return Cause(text, "`track_script`, which the VRRP instance does not have")
-        return Cause(text, listed(*(self._script(name, *keys, node=owner) for name in names[:2])))
+            return Cause("no-monitor", text, "`track_script`, which the VRRP instance does not have")
+        return Cause("monitor-slow", text, listed(*(self._script(name, *keys, node=owner) for name in names[:2])))
 
     def why_interrupted(self) -> Iterator[Cause]:
         failure = self.failure
         for check in self._failed_scripts(failure.old_owner, failure.span)[:1]:
             settings = self._script(check.check, "script", "interval", "timeout", "fall", node=check.node)
             text = filled('keepalived on {node} logged "{line}"', check) + self.since_fault(check.t_ns)
-            yield Cause(f"{text}, and gave the address up", settings)
+            yield Cause("check-failed", f"{text}, and gave the address up", settings)
         if (node := self.failback()) and failure.decisions("vrrp.preempted"):
             missing = not self._instance("nopreempt", node=node) and self._instance("priority")
             settings = self._instance("state MASTER", "priority 255", node=node)
             settings = settings or (f"`nopreempt`, which {node} does not have" if missing else "")
             if settings or self.history.boots(node, failure.span):
-                yield Cause(f"{node} came back with the higher priority, and preempted the master", settings)
+                yield Cause(
+                    "failback", f"{node} came back with the higher priority, and preempted the master", settings
+                )
         yield from self.why_two_owners()
 
     def why_two_owners(self) -> Iterator[Cause]:
@@ -163,12 +187,16 @@ class KeepalivedDiagnosis(Diagnosis):
             rejected = first(failure.logged("(?i)invalid|mismatch|bogus|wrong|not a unicast peer|unknown VRID"))
             if difference := failure.settings.difference(_CONF, *keys):
                 yield Cause(
-                    "both directors became master, because they ignored each other's advertisements", difference
+                    "instances-differ",
+                    "both directors became master, because they ignored each other's advertisements",
+                    difference,
                 )
             if record and record.begin.fault == "daemon-kill":
-                yield Cause(f"keepalived could not remove its address after {failure.fault_name(record)}")
+                yield Cause(
+                    "address-left", f"keepalived could not remove its address after {failure.fault_name(record)}"
+                )
             if self.history.boots(node, span) and (state := self._instance("state MASTER", node=node)):
-                yield Cause(f"{node} took the address as soon as it had booted", state)
+                yield Cause("master-at-boot", f"{node} took the address as soon as it had booted", state)
             text = f"{node} accepted no advertisement and became master{self.since_fault(master.t_ns)}"
             peers = failure.settings.all(_CONF, r"[\d.]+$", section="^vrrp_instance")
             sources = failure.settings.all(_CONF, "unicast_src_ip")
@@ -177,17 +205,21 @@ class KeepalivedDiagnosis(Diagnosis):
             addresses = {source.value for source in sources}
             if stray := first(peer for peer in peers if has_all_sources and peer.text not in addresses):
                 deaf = f"the directors did not hear each other, because the peer of {stray.node} is no director"
-                yield Cause(deaf, f"the unicast_peer {stray} on {stray.node}")
+                yield Cause("wrong-peer", deaf, f"the unicast_peer {stray} on {stray.node}")
             is_brief = record and record.begin.targets and record.span.end_ns <= span.end_ns + 5 * SECOND
             settings = self._instance("advert_int") if is_brief else f"the path of VRRP packets to {node}"
-            yield Cause(f"{text}, while the old master kept the address{cited(rejected)}", "" if rejected else settings)
+            yield Cause(
+                "advertisements-missed",
+                f"{text}, while the old master kept the address{cited(rejected)}",
+                "" if rejected else settings,
+            )
 
     def why_not_moved(self) -> Iterator[Cause]:
         failure = self.failure
         owner = failure.owner_at(failure.problem.end_ns)
         yield from map(self._stayed_master, self._failed_scripts(owner, failure.span))
         if failure.old_owner not in (None, owner) and (settings := self._instance("nopreempt", "preempt_delay")):
-            yield Cause(f"{failure.old_owner} did not preempt {owner}", settings)
+            yield Cause("no-failback", f"{failure.old_owner} did not preempt {owner}", settings)
 
     def announcement_settings(self) -> str:
         return self.failure.settings.quote(_CONF, r"\w*garp_master_repeat", r"\w*garp_master_refresh")

@@ -43,21 +43,26 @@ class SentinelDiagnosis(Diagnosis):
             span = Span(line.t_ns, min(promoted_ns, first_ns(failure.logged("^-tilt", line.node, Span(line.t_ns)))))
             if line.node != owner:
                 text = f"the Sentinel on {line.node} was in TILT mode, which it entered{self.since_fault(line.t_ns)}"
-                yield Wait(span, Cause(text), is_obstacle=True)
+                yield Wait(span, Cause("tilt", text), is_obstacle=True)
         if suspicions or any(owner in record.impact.lost for record in failure.faults):
             last_ns = max((line.t_ns for line in suspicions if line.t_ns <= agreed_ns), default=FOREVER)
             text = f"the Sentinels had not yet found the master {owner} down"
-            yield Wait(Span(0, min(last_ns, promoted_ns)), Cause(text, self._sentinel("down-after-milliseconds")))
+            yield Wait(
+                Span(0, min(last_ns, promoted_ns)),
+                Cause("member-detection", text, self._sentinel("down-after-milliseconds")),
+            )
         if suspicions and agreed_ns == FOREVER:
             nodes = " and ".join(sorted({str(line.node) for line in suspicions}))
             uneven = failure.settings.difference("sentinel.conf", "sentinel down-after-milliseconds")
             text = f"only {nodes} found the master down, which did not make the quorum for a failover"
-            yield Wait(since, Cause(text, uneven or self._quorum(suspicions[0].node)), is_obstacle=True)
+            yield Wait(since, Cause("no-quorum", text, uneven or self._quorum(suspicions[0].node)), is_obstacle=True)
         for line in failure.logged("^-failover-abort", span=since):
             yield Wait(Span(agreed_ns, promoted_ns), self._aborted(line), is_obstacle=True)
         for line in failure.logged("^Next failover delay", span=since):
             cause = Cause(
-                f"the Sentinels waited to try a failover again{cited(line)}", self._sentinel("failover-timeout")
+                "failover-retry",
+                f"the Sentinels waited to try a failover again{cited(line)}",
+                self._sentinel("failover-timeout"),
             )
             yield Wait(Span(agreed_ns, promoted_ns), cause)
         if promotion:
@@ -69,11 +74,17 @@ class SentinelDiagnosis(Diagnosis):
             zeros = failure.settings.all(f"^{LIVE}", "replica-priority 0")
             settings = f"{zeros[0]} on {' and '.join(zero.node for zero in zeros)}" if zeros else ""
             said = "" if zeros else failure.complaint(Span(failure.span.start_ns, failure.outage.start_ns), None)
-            return Cause(f"Sentinel found no replica that it may promote{said or cited(line)}", settings)
+            return Cause(
+                "no-candidate", f"Sentinel found no replica that it may promote{said or cited(line)}", settings
+            )
         if "not-elected" in message:
-            return Cause("no Sentinel got a majority of the votes" + cited(line), self._sentinel("failover-timeout"))
+            return Cause(
+                "not-elected",
+                "no Sentinel got a majority of the votes" + cited(line),
+                self._sentinel("failover-timeout"),
+            )
         settings = failure.settings.quote("/redis/", "rename-command", "user .* -")
-        return Cause(f"the chosen replica did not become a master{cited(line)}", settings)
+        return Cause("promotion-failed", f"the chosen replica did not become a master{cited(line)}", settings)
 
     def _refused_writes(self) -> Iterator[Wait]:
         for code, keys in (
@@ -92,7 +103,15 @@ class SentinelDiagnosis(Diagnosis):
                 text = f'the master {node} refused requests with "{shortened(str(refused[0].error))}"'
                 span = Span(refused[0].t_ns, refused[-1].t_ns)
                 said = self._replica_complaint(node, span) if code == "NOREPLICAS" else ""
-                yield Wait(span, Cause(text + said, "" if said else self._redis(*keys, node=node)), is_obstacle=True)
+                yield Wait(
+                    span,
+                    Cause(
+                        f"writes-refused:{code.split()[0].lower()}",
+                        text + said,
+                        "" if said else self._redis(*keys, node=node),
+                    ),
+                    is_obstacle=True,
+                )
 
     def _replica_complaint(self, master: str | None, span: Span) -> str:
         """Return a clause with why replicas could not connect, if enough of them ran for the master to take writes."""
@@ -107,7 +126,11 @@ class SentinelDiagnosis(Diagnosis):
         for line in self.failure.logged(r"^\+odown master"):
             text = f"the Sentinels found the master down{self.since_fault(line.t_ns)}, and replaced it"
             is_alone = line.line.endswith("1/1")
-            yield Cause(text, listed(is_alone and self._quorum(line.node), self._sentinel("down-after-milliseconds")))
+            yield Cause(
+                "live-member-lost",
+                text,
+                listed(is_alone and self._quorum(line.node), self._sentinel("down-after-milliseconds")),
+            )
 
     def why_two_owners(self) -> Iterator[Cause]:
         owner = self.failure.old_owner
@@ -115,7 +138,11 @@ class SentinelDiagnosis(Diagnosis):
             text = f"{line.node} was promoted{self.since_fault(line.t_ns)}, while {owner} still acted as a master"
             was_paused = any(event.t_ns in self.failure.span for event in self.history.of(Resumed))
             timeout = was_paused and self._sentinel("down-after-milliseconds")
-            yield Cause(text, listed(timeout, self._redis("min-replicas-to-write", "min-replicas-max-lag", node=owner)))
+            yield Cause(
+                "no-fencing",
+                text,
+                listed(timeout, self._redis("min-replicas-to-write", "min-replicas-max-lag", node=owner)),
+            )
 
     def why_data_lost(self) -> Iterator[Cause]:
         failure, owner = self.failure, self.failure.old_owner
@@ -123,12 +150,16 @@ class SentinelDiagnosis(Diagnosis):
         if failure.logged("Redis is starting", owner) and not promotion:
             if storage := self._redis("appendonly no", node=owner):
                 text = f"the master {owner} restarted without its data before a failover, and its replicas copied that"
-                yield Cause(text, storage)
+                yield Cause("restarted-empty", text, storage)
             elif flush := self._redis("appendfsync (?:no|everysec)", node=owner):
                 yield unflushed(str(owner), flush)
         if self._redis(r"maxmemory [1-9]\d*") and self._redis(r"maxmemory-policy allkeys-\w+"):
-            yield Cause("Redis may have evicted the keys", self._redis("maxmemory", "maxmemory-policy"))
+            yield Cause("eviction", "Redis may have evicted the keys", self._redis("maxmemory", "maxmemory-policy"))
         if promotion:
             text = f"{promotion.node} was promoted without the last writes, which {owner} had acknowledged on its own"
             priorities = failure.settings.difference(f"^{LIVE}", "replica-priority")
-            yield Cause(text, listed(priorities, self._redis("min-replicas-to-write", "min-replicas-max-lag")))
+            yield Cause(
+                "asynchronous-replication",
+                text,
+                listed(priorities, self._redis("min-replicas-to-write", "min-replicas-max-lag")),
+            )

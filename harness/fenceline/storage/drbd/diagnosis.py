@@ -34,10 +34,14 @@ class DrbdDiagnosis(Diagnosis):
         are_only_writes_stalled = failure.incident and failure.incident.read_s == 0 and given_up_ns <= outage.end_ns
         if is_unnoticed or are_only_writes_stalled:
             settings = self._settings("timeout", "ping-int", "ko-count")
-            yield Wait(blocked, Cause("DRBD blocked writes until it gave up its peer", settings))
+            yield Wait(blocked, Cause("drbd-peer-detection", "DRBD blocked writes until it gave up its peer", settings))
         for line in failure.logged("fence-peer helper broken"):
             settings = self._settings("fencing", "fence-peer")
-            yield Wait(Span(line.t_ns), Cause(f"DRBD's fence-peer handler failed{cited(line)}", settings), True)
+            yield Wait(
+                Span(line.t_ns),
+                Cause("drbd-handler-failed", f"DRBD's fence-peer handler failed{cited(line)}", settings),
+                True,
+            )
         yield from self._stale_constraints()
 
     def _stale_constraints(self) -> Iterator[Wait]:
@@ -49,7 +53,7 @@ class DrbdDiagnosis(Diagnosis):
         for event in self._events(DrbdHandler):
             is_promoted = any(later.node == event.node and later.t_ns > event.t_ns for later in promotions)
             if event.helper == "after-resync-target" and event.status and not is_promoted:
-                cause = Cause(filled(text, event), self._settings("after-resync-target"))
+                cause = Cause("drbd-constraint-stayed", filled(text, event), self._settings("after-resync-target"))
                 yield Wait(Span(event.t_ns), cause, is_obstacle=True)
 
     def why_data_lost(self) -> Iterator[Cause]:
@@ -63,19 +67,33 @@ class DrbdDiagnosis(Diagnosis):
             alone = [event for event in self._events(DrbdConnection, owner, before)][-1:]
             if node != owner and alone and alone[0].connection != "Connected":
                 text = f"the stale replica on {node} was promoted, after {owner} had gone on without it"
-                yield Cause(f"{text}, and no resource fencing prevented that", self._settings("fencing", "fence-peer"))
+                yield Cause(
+                    "drbd-stale-promoted",
+                    f"{text}, and no resource fencing prevented that",
+                    self._settings("fencing", "fence-peer"),
+                )
             elif node != owner and (protocol := self._settings("protocol [AB]")):
-                yield Cause(f"{owner} acknowledged writes before they had reached {node}, which took over", protocol)
+                yield Cause(
+                    "drbd-asynchronous",
+                    f"{owner} acknowledged writes before they had reached {node}, which took over",
+                    protocol,
+                )
 
     def why_not_recovered(self) -> Iterator[Cause]:
         failure = self.failure
         for line in failure.logged("Split-Brain detected but unresolved"):
-            yield Cause(f"the replicas had diverged{cited(line)}", self._settings("fencing", "after-sb-1pri"))
+            yield Cause(
+                "drbd-split-brain",
+                f"the replicas had diverged{cited(line)}",
+                self._settings("fencing", "after-sb-1pri"),
+            )
         for line in failure.logged("drbd.*(?:Authentication of peer failed|incompatible|too small|Unrelated data)"):
             secret = "DRBD's `shared-secret` on both nodes" if "Authentication" in line.line else ""
             settings = secret or failure.settings.difference("/drbd", "protocol", r"after-sb-\w+")
-            yield Cause(f"DRBD refused its peer{cited(line)}", settings)
+            yield Cause("drbd-peer-refused", f"DRBD refused its peer{cited(line)}", settings)
         yield from (wait.cause for wait in self._stale_constraints())
         for event in self._events(DrbdDisk)[-1:]:
             if event.replication.startswith("Sync"):
-                yield Cause("DRBD was still resynchronizing", self._settings("resync-rate", "c-max-rate"))
+                yield Cause(
+                    "drbd-resync", "DRBD was still resynchronizing", self._settings("resync-rate", "c-max-rate")
+                )

@@ -23,8 +23,14 @@ class IscsiDiagnosis(Diagnosis):
             record = failure.fault_before(lost.t_ns)
             blocked = Span(0, off_ns) & (record.span if record else since)
             failed_ns = first_ns(failure.logged("session recovery timed out", owner, since))
-            yield Wait(blocked & Span(0, failed_ns), Cause(f"I/O on {owner} waited for a lost iSCSI path", timeouts))
+            has_failed = failed_ns in blocked
+            text = f"I/O on {owner} waited for a lost iSCSI path{', and then failed' * has_failed}"
+            yield Wait(blocked & Span(0, failed_ns), Cause("iscsi-path-timeout", text, timeouts), is_trigger=has_failed)
             queue = failure.settings.quote("multipath", r'no_path_retry "?(?:queue|\d+)', "features .*queue_if_no_path")
             if queue and failure.logged("remaining active paths: 0", owner, since):
-                cause = Cause(f"multipath on {owner} queued the I/O instead of failing it, with no path left", queue)
+                cause = Cause(
+                    "multipath-queueing",
+                    f"multipath on {owner} queued the I/O instead of failing it, with no path left",
+                    queue,
+                )
                 yield Wait(blocked, cause)

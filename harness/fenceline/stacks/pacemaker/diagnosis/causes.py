@@ -41,9 +41,14 @@ class PacemakerDiagnosis(Diagnosis):
     # -- downtime --
 
     def waits(self) -> Iterator[Wait]:
+        if self.failure.is_error:
+            yield from self._service.missing_behind_address()
         if detection := self.member_detection():
             node, span = detection
-            yield Wait(span, Cause(f"the cluster had not yet detected the loss of {node}", self._timeouts(node)))
+            yield Wait(
+                span,
+                Cause("member-detection", f"the cluster had not yet detected the loss of {node}", self._timeouts(node)),
+            )
         yield from self._fencings.mutual()
         yield from self._without_quorum()
         yield from self._fencings.waits()
@@ -74,19 +79,24 @@ class PacemakerDiagnosis(Diagnosis):
             views = [view for node in self.running_nodes(middle_ns) if (view := history.last(View, node, middle_ns))]
             nodes = [view.node for view in views if view.members]
             if not nodes:
-                yield Wait(span, Cause("Corosync ran on no node" + failure.complaint(span, None, ["corosync"])), True)
+                yield Wait(
+                    span,
+                    Cause("no-corosync", "Corosync ran on no node" + failure.complaint(span, None, ["corosync"])),
+                    True,
+                )
                 continue
             keys = ["two_node", "expected_votes", "auto_tie_breaker", "auto_tie_breaker_node", "last_man_standing"]
             keys += ["quorum_votes: [^1]", "algorithm", "tie_breaker", "host", r"exec_\w+"]
             said = cited(first(failure.logged("Waiting for all cluster members", nodes[0], span.widened(SECOND))))
             if not self._has_enough_votes(nodes):  # Corosync logs that line for a minority too
                 said = ""
+            name = "wait-for-all" if said else "no-quorum"
             settings = failure.settings.quote("corosync.conf", *(["wait_for_all"] if said else keys), node=nodes[0])
             if self.topology.device_votes and not said:
                 said, settings = self._without_device_vote(nodes[0], settings)
             elif len(self.topology.cluster_nodes) == 2 and failure.settings.get("corosync.conf", "provider"):
                 settings = settings or "`two_node`, which corosync.conf does not set"
-            yield Wait(span, Cause(f"{' and '.join(nodes)} had no quorum{said}", settings), is_obstacle=True)
+            yield Wait(span, Cause(name, f"{' and '.join(nodes)} had no quorum{said}", settings), is_obstacle=True)
 
     def _without_device_vote(self, node: str, quorum_settings: str) -> tuple[str, str]:
         """Return a clause on the quorum device's missing vote, and what to look at."""
@@ -112,12 +122,17 @@ class PacemakerDiagnosis(Diagnosis):
         for line in failure.logged(r"NFSD: starting \d+-second grace period"):
             seconds = int(re.findall(r"(\d{1,9})-second", line.line)[0])
             settings = failure.settings.quote("nfs.conf", "grace-time", "lease-time", node=line.node)
-            cause = Cause(f"the NFS server on {line.node} was in its grace period of {seconds} s", settings)
+            cause = Cause(
+                "grace-period", f"the NFS server on {line.node} was in its grace period of {seconds} s", settings
+            )
             yield Wait(Span(line.t_ns, line.t_ns + seconds * SECOND), cause)
         if delay := quoted(self._cib.properties, "^transition-delay=[^0]"):
             delay_ns = round(interval_s(self._cib.properties["transition-delay"]) * SECOND)
             for t_ns in (*self._inputs.times_ns, failure.end_ns):
-                yield Wait(Span(t_ns - delay_ns, t_ns), Cause("Pacemaker postponed its next transition", delay))
+                yield Wait(
+                    Span(t_ns - delay_ns, t_ns),
+                    Cause("transition-delay", "Pacemaker postponed its next transition", delay),
+                )
 
     # -- interruptions --
 
@@ -151,9 +166,9 @@ class PacemakerDiagnosis(Diagnosis):
             if any(off.why in ("watchdog", "sysrq") for off in history.of(PoweredOff, victim, before)):
                 settings = failure.settings.quote("sbd", "SBD_WATCHDOG_TIMEOUT", "SBD_PACEMAKER=no")
                 said = failure.complaint(before, victim, ["sbd"])
-                yield Cause(f"{victim} reset itself{self.since_fault(t_ns)}{said}", settings)
+                yield Cause("self-fencing", f"{victim} reset itself{self.since_fault(t_ns)}{said}", settings)
             for line in failure.logged(rf"Client (?!pacemaker-controld).* wants to fence .*{re.escape(victim)}"):
-                yield Cause(f"the scheduler had not asked for that fencing{cited(line)}")
+                yield Cause("external-fencing", f"the scheduler had not asked for that fencing{cited(line)}")
             return
         decision, node = decisions[0], str(decisions[0].node)
         if "failed there" in decision.why:
@@ -161,14 +176,16 @@ class PacemakerDiagnosis(Diagnosis):
         elif loss := self.loss_of_live_member(victim, node):
             is_split = any(record.impact.dead_links and t_ns in record.span for record in failure.faults)
             if is_split and any(event.node == victim for event in failure.decisions("fencing.begin", before)):
-                yield Cause(f"{loss}, and won the fence race", self._fencings.race_settings())
-            yield Cause(loss, self._timeouts(victim))
+                yield Cause("fence-race", f"{loss}, and won the fence race", self._fencings.race_settings())
+            yield Cause("live-member-lost", loss, self._timeouts(victim))
         elif history.boots(node, before) and victim in self.topology.cluster_nodes:
             settings = failure.settings.quote("corosync.conf", "wait_for_all", "two_node")
             policy = quoted(self._cib.properties, "^no-quorum-policy=ignore")
-            yield Cause(f"{node} booted, did not see {victim}, and fenced it", policy or settings)
+            yield Cause("startup-fencing", f"{node} booted, did not see {victim}, and fenced it", policy or settings)
         text = filled('{node} decided to fence {target} ("{why}")', decision) + self.since_fault(decision.t_ns)
-        yield Cause(text, "" if victim in self.topology.cluster_nodes else self._timeouts(victim))
+        ends = failure.decisions("operation.end", before)
+        has_timed_out = any(end.resource == victim and end.has_timed_out for end in ends)  # a remote's connection
+        yield Cause("fencing-decided", text, self._timeouts(victim) if has_timed_out else "")
 
     def _failures_before(self, t_ns: int) -> Iterator[Cause]:
         """Yield the failed operations to which the scheduler reacted at ``t_ns``, the latest first."""
@@ -180,7 +197,7 @@ class PacemakerDiagnosis(Diagnosis):
                 has_left = action == "monitor" and any(self._service.placement.failed_on(node))
                 threshold = has_left and self._cib.meta(resource, "migration-threshold")[1]
                 text = f"{self.since_fault(event.t_ns).strip() or 'without a fault'}, {cause.text}"
-                yield Cause(text, listed(policy, cause.settings, threshold))
+                yield Cause(cause.name, text, listed(policy, cause.settings, threshold))
 
     def _why_stopped(self, t_ns: int) -> Iterator[Cause]:
         failure = self.failure
@@ -197,11 +214,11 @@ class PacemakerDiagnosis(Diagnosis):
         cib = self._inputs.at(first(ns for ns in self._inputs.times_ns if ns >= action.t_ns) or t_ns)
         placement, when = Placement(cib, self._service.names), self.since_fault(action.t_ns)
         for reason in placement.why_not_on(failure.owner_at(action.t_ns) or ""):
-            yield Cause(f"the service had to leave its node{when}, because {reason.text}", reason.settings)
+            yield Cause(reason.name, f"the service had to leave its node{when}, because {reason.text}", reason.settings)
         if move := re.fullmatch(r"\( (?:\w+ )?\S+ -> (\S+) \)", action.detail):
             text = f"the scheduler moved the service to {move[1]}, whose score outweighed the stickiness"
-            yield Cause(text, placement.preference(move[1]))
-        yield Cause(filled('the scheduler planned "{action} {subject} {detail}"', action) + when)
+            yield Cause("stickiness-too-low", text, placement.preference(move[1]))
+        yield Cause("stop-planned", filled('the scheduler planned "{action} {subject} {detail}"', action) + when)
 
     # -- the other harms --
 
@@ -215,7 +232,9 @@ class PacemakerDiagnosis(Diagnosis):
                 if loss.member == failure.old_owner:
                     text = filled("{node} lost {member} and took over without fencing it, because fencing is off", loss)
                     yield Cause(
-                        text, listed("`stonith-enabled=false`", quoted(cib.properties, "^no-quorum-policy=ignore"))
+                        "no-fencing",
+                        text,
+                        listed("`stonith-enabled=false`", quoted(cib.properties, "^no-quorum-policy=ignore")),
                     )
         keys = ownership_keys(self.topology, failure.service) if cib.is_known else []
         for held in self.history.held_any(keys):
@@ -235,18 +254,26 @@ class PacemakerDiagnosis(Diagnosis):
             if is_stopped and actions[-1].t_ns in held.span:
                 unit = self._service.unit_settings(resource, held.node, "KillMode", "ExecStop", "Type")
                 text = f"the stop of {resource} on {held.node} reported success, but left it active"
-                yield Cause(text, unit or f"the agent `{cib.agent(resource)}` and its parameters")
+                yield Cause(
+                    f"stop-incomplete:{cib.agent_type(resource)}",
+                    text,
+                    unit or f"the agent `{cib.agent(resource)}` and its parameters",
+                )
             elif (is_stopped or not actions) and (held.node != failure.old_owner or held.span.start_ns in failure.span):
                 when = f", {Span(boot_ns, held.span.start_ns).seconds:.0f} s after its boot," if boot_ns else ""
                 text = (
                     f"{held.node} {describe_start(held.key)}{when} although Pacemaker had not started {resource} there"
                 )
                 fstab = failure.settings.quote("fstab", rf"\S+ {re.escape(str(held.key[1]))}", node=held.node)
-                yield Cause(text, fstab or f"what else starts it on {held.node}, such as an enabled unit or a script")
+                yield Cause(
+                    "started-outside-cluster",
+                    text,
+                    fstab or f"what else starts it on {held.node}, such as an enabled unit or a script",
+                )
         requires = [cib.meta(resource, "requires") for resource in self._service.placement.together]
         exempt = first(setting for value, setting in requires if value in ("nothing", "quorum"))
         if setting := exempt or quoted(cib.properties, "^startup-fencing=f"):
-            yield Cause("Pacemaker started the service without waiting for a fencing", setting)
+            yield Cause("fencing-not-required", "Pacemaker started the service without waiting for a fencing", setting)
 
     def why_data_lost(self) -> Iterator[Cause]:
         stop = first(self.history.of(PoweredOff, during=self.failure.span))
@@ -259,21 +286,31 @@ class PacemakerDiagnosis(Diagnosis):
         for line in failure.logged("We were allegedly just fenced"):
             text = f"{line.node} rejoined before its fencing was confirmed, then learned of it and stopped Pacemaker"
             delay = failure.settings.quote("sbd", "SBD_DELAY_START") if self.topology.fencing.sbd else ""
-            yield Cause(text, delay or f"the time that the fence device takes, and how soon {line.node} boots")
+            yield Cause(
+                "rejoined-before-fenced",
+                text,
+                delay or f"the time that the fence device takes, and how soon {line.node} boots",
+            )
         for line in failure.logged("Found fencing message"):
             mode = failure.settings.quote("sbd", "SBD_STARTMODE", node=line.node)
-            yield Cause(f"SBD refused to start on {line.node} after its fencing{cited(line)}", mode)
+            yield Cause("sbd-refused", f"SBD refused to start on {line.node} after its fencing{cited(line)}", mode)
         if absent := self.absent_node():
             node, since = absent
             if self.history.power_at(node, since.end_ns) == OFF and fencing_events(self.history, node, since):
                 devices = (quoted(self._cib.parameters(name), "action=", name) for name in self._cib.devices_for(node))
                 settings = listed(quoted(self._cib.properties, "^stonith-action="), *devices)
-                yield Cause(f"the fencing switched {node} off, and nothing switched it on again", settings)
+                yield Cause(
+                    "fenced-off", f"the fencing switched {node} off, and nothing switched it on again", settings
+                )
             keys = "cluster_name", "config_version", r"crypto_\w+", "transport", "mcastport", r"ring\d_addr", "nodeid"
             if difference := failure.settings.difference("corosync.conf", *keys):
-                yield Cause(f"{node} did not rejoin, and its corosync.conf differs from the others", difference)
+                yield Cause(
+                    "configurations-differ",
+                    f"{node} did not rejoin, and its corosync.conf differs from the others",
+                    difference,
+                )
             if said := cited(first(failure.logged("(?i)unable to decrypt|invalid digest|digest does not match"))):
-                yield Cause(f"{node} could not rejoin{said}", f"/etc/corosync/authkey on {node}")
+                yield Cause("keys-differ", f"{node} could not rejoin{said}", f"/etc/corosync/authkey on {node}")
             return
         for node in self.topology.cluster_nodes:
             for boot in self.history.boots(node, Span(failure.span.start_ns, failure.end_ns))[-1:]:
@@ -281,11 +318,11 @@ class PacemakerDiagnosis(Diagnosis):
                 sources = {line.source for line in failure.logged("", node, since)}
                 if "corosync" in sources and not any(source.startswith("pacemaker") for source in sources):
                     said = failure.complaint(since, node, ("sbd", "pacemaker"))
-                    yield Cause(f"{node} booted, but Pacemaker did not start there{said}")
+                    yield Cause("pacemaker-not-started", f"{node} booted, but Pacemaker did not start there{said}")
         yield from self._service.obstacles(failure.end_ns)
         for node in self._cib.online_nodes():
             for reason in self._service.why_not_on(self._service.placement, node, failure.end_ns):
-                yield Cause(f"the service could not fail over, because {reason.text}", reason.settings)
+                yield Cause(reason.name, f"the service could not fail over, because {reason.text}", reason.settings)
 
     def why_not_moved(self) -> Iterator[Cause]:
         at_ns = self.failure.problem.end_ns
@@ -294,11 +331,13 @@ class PacemakerDiagnosis(Diagnosis):
         yield from placement.why_left_alone(owner)
         for node in others:
             for reason in self._service.why_not_on(placement, node, at_ns):
-                yield Cause(f"the service did not move, because {reason.text}", reason.settings)
+                yield Cause(reason.name, f"the service did not move, because {reason.text}", reason.settings)
         yield from (wait.cause for wait in self._fencings.waits() if at_ns in wait.span)
         for _, event in self._service.failed[-1:]:
             threshold = cib.meta(event.resource, "migration-threshold")[1]
-            yield Cause(filled("Pacemaker restarted {resource} in place on {on}", event), threshold)
+            yield Cause(
+                "restarted-in-place", filled("Pacemaker restarted {resource} in place on {on}", event), threshold
+            )
         if not owner:
             return
         for node in others:
@@ -307,12 +346,14 @@ class PacemakerDiagnosis(Diagnosis):
                 > max(placement.locations(str(owner)), default=(0, ""))[0]
             ):
                 yield Cause(
-                    f"the stickiness on {owner} outweighed the preference for {node}", placement.preference(node)
+                    "stickiness-too-high",
+                    f"the stickiness on {owner} outweighed the preference for {node}",
+                    placement.preference(node),
                 )
 
     def why_ran_without_quorum(self) -> Iterator[Cause]:
         if policy := quoted(self._cib.properties, "^no-quorum-policy=(?:ignore|freeze)"):
-            yield Cause("Pacemaker is configured to leave services running without quorum", policy)
+            yield Cause("quorum-ignored", "Pacemaker is configured to leave services running without quorum", policy)
         yield from self._service.placement.why_left_alone(self.failure.old_owner)
         yield from (wait.cause for wait in self._service.slow_operations())
 

@@ -9,11 +9,11 @@ from fenceline.core.clock import SECOND
 from fenceline.judge.timeline.fencings import fencing_events
 from fenceline.judge.timeline.history import first, first_ns
 from fenceline.judge.timeline.intervals import FOREVER, Span
-from fenceline.judge.timeline.node_states import OFF
+from fenceline.judge.timeline.node_states import OFF, PAUSED
 from fenceline.model.event import Decision
 from fenceline.report.explanation.diagnosis import Cause, Wait, listed
-from fenceline.report.explanation.failure import Failure, cited
-from fenceline.stacks.pacemaker.diagnosis.scheduler_input import Cib, SchedulerInputs, quoted
+from fenceline.report.explanation.failure import REPORT_DELAY_NS, Failure, cited
+from fenceline.stacks.pacemaker.diagnosis.scheduler_input import Cib, SchedulerInputs, explaining, quoted
 
 #: No node boots and fences its peer within this time, so two such fencings were requested together.
 _RACE_NS = 4 * SECOND
@@ -65,38 +65,45 @@ class Fencings:
         text, devices = f"the fencing of {target} failed", cib.devices_for(target)
         if fault := self._device_fault(target):
             bmc = "`bmc_supply: node`" if failure.history.topology.fencing.bmc_supply == "node" else ""
-            return Cause(f"{text} after {fault}", listed(bmc, self._device_settings(cib, target, "timeout=")))
+            return Cause(
+                "fence-device-faulty",
+                f"{text} after {fault}",
+                listed(bmc, self._device_settings(cib, target, "timeout=")),
+            )
         if self._lacks_device(cib, target):
             lists = (quoted(cib.parameters(name), "^pcmk_host_(?:list|map)=", name) for name in cib.with_agent("^ston"))
-            return Cause(f"{text}, because no fence device has it as a target", listed(*lists))
+            return Cause("no-fence-device", f"{text}, because no fence device has it as a target", listed(*lists))
         if role := _disabling_role(cib, target):
-            return Cause(f"{text}, because its fence device was disabled", role)
+            return Cause("fence-device-disabled", f"{text}, because its fence device was disabled", role)
         if error := first(failure.logged(_AGENT_ERROR, span=span)):
             settings = self._device_settings(cib, target, f"{_ADDRESS}|timeout=")
             return Cause(
-                text + cited(error), settings and f"the network path to the device, its credentials, and {settings}"
+                "fence-agent-failed",
+                text + cited(error),
+                settings and f"the network path to the device, its credentials, and {settings}",
             )
         if timeout := first(failure.logged(r"(?i)(?:fenc|targeting).*(?:timed out|timer expired)", span=span)):
             limits = quoted(cib.properties, "^stonith-timeout="), self._device_settings(cib, target, "timeout=")
-            return Cause(text + cited(timeout), listed(*limits, self._slow(target, span).settings))
+            return Cause("fencing-timed-out", text + cited(timeout), listed(*limits, self._slow(target, span).settings))
         said = failure.complaint(span, None, ["fence", *devices])
-        return Cause(text + (said or f" ({end and end.result})"), listed(*devices))
+        return Cause("fencing-failed", text + (said or f" ({end and end.result})"), listed(*devices))
 
     def _slow(self, target: str, span: Span) -> Cause:
         failure, cib = self._failure, self._inputs.at(span.start_ns)
         text = f"the cluster waited for the fencing of {target}"
         delays = [event for event in failure.decisions("fencing.delayed", span) if event.target == target]
         if delays and 2 * int(delay := delays[0].delay or 0) >= (span & failure.span).seconds:
-            return Cause(f"{text}, which it delayed by {delay} s on purpose", self._delays(cib, target))
+            return Cause(
+                "fencing-delay", f"{text}, which it delayed by {delay} s on purpose", self._delays(cib, target)
+            )
         if fault := self._device_fault(target):
-            return Cause(f"{text} after {fault}", self._device_settings(cib, target, "timeout="))
-        return Cause(
-            text,
-            listed(
-                self._sbd_waits(cib),
-                self._device_settings(cib, target, "delay|wait" if delays else "^(?!pcmk_).*(?:delay|wait)"),
-            ),
+            return Cause("fence-device-slow", f"{text} after {fault}", self._device_settings(cib, target, "timeout="))
+        pattern = "delay|wait" if delays else "^(?!pcmk_).*(?:delay|wait)"
+        devices = (
+            quoted(explaining(cib.parameters(device), span & failure.span), pattern, device)
+            for device in cib.devices_for(target)
         )
+        return Cause("fencing-wait", text, listed(self._sbd_waits(cib), *devices))
 
     def _delays(self, cib: Cib, *targets: str) -> str:
         """Return a phrase with the settings that delay the fencing of ``targets``, or ""."""
@@ -126,15 +133,27 @@ class Fencings:
         for end in (end for end in self._ends if end.has_succeeded):
             target, cib = end.target, self._inputs.at(end.t_ns)
             effects = {event.kind for event in fencing_events(history, target, Span(failure.span.start_ns, end.t_ns))}
-            if effects == {"scsi.key"}:
+            # Fenceline may see the loss of a key only after the cluster has reported it.
+            soon = fencing_events(history, target, Span(end.t_ns, end.t_ns + REPORT_DELAY_NS))
+            if effects | {event.kind for event in soon if event.kind == "scsi.key"} == {"scsi.key"}:
+                why = "".join(f' ("{each.why}")' for each in failure.decisions("fencing.decided")[-1:])
                 agents = listed(*map(cib.agent, cib.devices_for(target)))
-                yield Cause(f"{target} was fenced only from its disks, and kept running", agents)
+                yield Cause(
+                    "fenced-from-disks-only",
+                    f"{target} was fenced{why}, but only from its disks, and kept running",
+                    agents,
+                )
+            elif not effects and history.power_at(target, end.t_ns) == PAUSED and self._sbd_waits(cib):
+                text = f"the watchdog of {target} was paused with its machine, and so had not reset it in time"
+                yield Cause("watchdog-paused", text, failure.settings.quote("sbd", "SBD_WATCHDOG_DEV"))
             elif not effects and history.power_at(target, end.t_ns) != OFF:
                 waits = self._sbd_waits(cib)
                 watchdog = waits and failure.settings.quote("sbd", "SBD_WATCHDOG_TIMEOUT", "SBD_WATCHDOG_DEV")
                 device = self._device_settings(cib, target, "^(?:ip|ipaddr|plug|method|pcmk_host_map|.*action)=")
                 text = f"the fencing of {target} was reported as done, but {target} still had power"
-                yield Cause(text, listed(waits, watchdog, device) or listed(*cib.devices_for(target)))
+                yield Cause(
+                    "fencing-unconfirmed", text, listed(waits, watchdog, device) or listed(*cib.devices_for(target))
+                )
 
     def mutual(self) -> Iterator[Wait]:
         """Yield the time without quorum after two nodes fenced each other."""
@@ -143,7 +162,11 @@ class Fencings:
             requests = failure.decisions("fencing.begin", Span(failure.span.start_ns, one.t_ns))
             pairs = {(event.node, event.target) for event in requests}
             if {(one.node, other.node), (other.node, one.node)} <= pairs and other.t_ns - one.t_ns < _RACE_NS:
-                cause = Cause(f"{one.node} and {other.node} fenced each other at the same time", self.race_settings())
+                cause = Cause(
+                    "mutual-fencing",
+                    f"{one.node} and {other.node} fenced each other at the same time",
+                    self.race_settings(),
+                )
                 yield Wait(Span(one.t_ns, history.first_quorate_ns(other.t_ns + 1)), cause, is_obstacle=True)
 
     def race_settings(self) -> str:

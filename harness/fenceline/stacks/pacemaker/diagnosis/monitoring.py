@@ -58,9 +58,9 @@ class Monitoring:
         if ping := first(cib.with_agent(":(?:ping|ethmonitor)$")):
             parameters = quoted(cib.parameters(ping), "^(?:host_list|dampen|attempts|interface|multiplier)=", ping)
             settings = listed(parameters, cib.operation_text(ping, "monitor", "interval"))
-            return Cause(f"{ping} did not make Pacemaker react to {fault}", settings)
+            return Cause("link-monitor-slow", f"{ping} did not make Pacemaker react to {fault}", settings)
         text = f"Pacemaker did not notice {fault}, because no resource watches the service network"
-        return Cause(text, "ocf:pacemaker:ping, which is not configured")
+        return Cause("no-link-monitor", text, "ocf:pacemaker:ping, which is not configured")
 
     def _suspect(self, span: Span, is_storage: bool) -> str:
         """Return the resource that vanished when ``span`` began. Failing that, the file system or the application."""
@@ -72,22 +72,28 @@ class Monitoring:
     def _unnoticed_failure(self, resource: str, fault: str, span: Span) -> Cause:
         cib, text = self._cib, f"Pacemaker did not notice {fault}"
         settings, agent = cib.operation_text(resource, "monitor", _MONITOR), cib.agent(resource)
+        kind = cib.agent_type(resource)
         monitors = [op for op in cib.operations(resource, "monitor") if not PACEMAKER.is_false(op.get("enabled", ""))]
         cycles_s = [interval_s(op.get("interval", "")) for op in monitors]
         if not resource:
-            return Cause(text)
+            return Cause("unnoticed", text)
         if not any(cycles_s):
             return Cause(
-                f"{text}, because {resource} has no active monitor", settings or f"the operations of {resource}"
+                f"no-monitor:{kind}",
+                f"{text}, because {resource} has no active monitor",
+                settings or f"the operations of {resource}",
             )
         if span.end_ns < self._failure.end_ns or span.seconds <= max(cycles_s) + SLOW_S:
-            return Cause(f"the monitor of {resource} had not yet reported {fault}", settings)
+            return Cause(f"monitor-slow:{kind}", f"the monitor of {resource} had not yet reported {fault}", settings)
         if agent.startswith(("systemd:", "service:", "lsb:")):
             unit = self._service.unit_settings(
                 resource, self._failure.old_owner, "RemainAfterExit", "Restart", "RestartSec"
             )
             text += f", because the monitor of {agent} only asks whether it is running, and sends no request"
-            return Cause(text, listed(unit, f"the agent `{agent}` of {resource}"))
+            return Cause(f"monitor-shallow:{kind}", text, listed(unit, f"the agent `{agent}` of {resource}"))
         is_shallow = not any(score_of(op.get("OCF_CHECK_LEVEL")) for op in monitors)
         text += f": the monitor of {resource} ({agent}) reported no failure"
-        return Cause(text, settings + (", which has no `OCF_CHECK_LEVEL`" if is_shallow else ""))
+        text += self._failure.complaint(span, self._failure.old_owner, [kind, *self._failure.service_terms])
+        return Cause(
+            f"monitor-shallow:{kind}", text, settings + (", which has no `OCF_CHECK_LEVEL`" if is_shallow else "")
+        )

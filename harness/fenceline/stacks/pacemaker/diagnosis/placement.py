@@ -72,10 +72,16 @@ class Placement:
         cib = self._cib
         for name in ("maintenance-mode", "stop-all-resources"):
             if PACEMAKER.is_true(cib.properties.get(name, "")):
-                yield Cause(f"Pacemaker recovered nothing, because {name} was on", quoted(cib.properties, f"^{name}="))
+                yield Cause(
+                    name, f"Pacemaker recovered nothing, because {name} was on", quoted(cib.properties, f"^{name}=")
+                )
         if owner and PACEMAKER.is_true(cib.node_attributes(owner).get("maintenance", "")):
             setting = quoted(cib.node_attributes(owner), "^maintenance=", owner)
-            yield Cause(f"Pacemaker recovered nothing on {owner}, because that node was in maintenance", setting)
+            yield Cause(
+                "node-in-maintenance",
+                f"Pacemaker recovered nothing on {owner}, because that node was in maintenance",
+                setting,
+            )
         for resource in self.needed:
             for name, applies, state in (
                 ("is-managed", PACEMAKER.is_false, "unmanaged"),
@@ -84,11 +90,15 @@ class Placement:
             ):
                 value, setting = cib.meta(resource, name)
                 if applies(value):
-                    yield Cause(f"Pacemaker did not recover the service, because {resource} was {state}", setting)
+                    yield Cause(
+                        f"unmanaged:{name}",
+                        f"Pacemaker did not recover the service, because {resource} was {state}",
+                        setting,
+                    )
         locks = (entry.get("id") for entry in cib.root.iter("lrm_resource") if score_of(entry.get("shutdown-lock")))
         if PACEMAKER.is_true(cib.properties.get("shutdown-lock", "")) and set(locks) & set(self.needed):
             text = f"the service stayed locked to {owner}, which was shut down"
-            yield Cause(text, quoted(cib.properties, "^shutdown-lock"))
+            yield Cause("shutdown-lock", text, quoted(cib.properties, "^shutdown-lock"))
 
     def locations(self, node: str) -> list[tuple[int, str]]:
         """Return the score and a description of each location constraint that applies to ``node``."""
@@ -115,25 +125,34 @@ class Placement:
         cib, attributes, locations = self._cib, self._cib.node_attributes(node), self.locations(node)
         for name in ("standby", "maintenance"):
             if PACEMAKER.is_true(attributes.get(name, "")):
-                yield Cause(f"{node} was in {name}", quoted(attributes, f"^{name}=", node))
+                yield Cause(f"node-in-{name}", f"{node} was in {name}", quoted(attributes, f"^{name}=", node))
         if locations and sum(score for score, _ in locations) < 0 or any(score <= -INFINITY for score, _ in locations):
-            yield Cause(f"a location constraint banned it from {node}", min(locations)[1])
+            yield Cause("location-ban", f"a location constraint banned it from {node}", min(locations)[1])
         if PACEMAKER.is_false(cib.properties.get("symmetric-cluster", "")) and not locations:
-            yield Cause(f"no constraint allowed it on {node}", quoted(cib.properties, "^symmetric-cluster="))
+            yield Cause(
+                "no-location", f"no constraint allowed it on {node}", quoted(cib.properties, "^symmetric-cluster=")
+            )
         strategy = cib.properties.get("node-health-strategy", "none")
         colours = {"migrate-on-red": "red", "only-green": "red|yellow", "progressive": "red"}.get(strategy)
         if colours and (health := quoted(attributes, f"^#health.*=(?:{colours})", node)):
-            yield Cause(f"{node} counted as unhealthy", f"{health} and `node-health-strategy={strategy}`")
+            yield Cause(
+                "node-unhealthy", f"{node} counted as unhealthy", f"{health} and `node-health-strategy={strategy}`"
+            )
         for resource, count in self.failed_on(node):
             expiry = cib.meta(resource, "failure-timeout")[1] or "`failure-timeout`, which is not set"
             text = f"{resource} had the fail count {'INFINITY' if count >= INFINITY else count} on {node}"
-            yield Cause(text, listed(count < INFINITY and cib.meta(resource, "migration-threshold")[1], expiry))
+            yield Cause(
+                "fail-count", text, listed(count < INFINITY and cib.meta(resource, "migration-threshold")[1], expiry)
+            )
         if score_of(attributes.get("shutdown")):
-            yield Cause(f"{node} was shutting down")
+            yield Cause("node-shutting-down", f"{node} was shutting down")
         for resource in self.together:
             score = attributes.get(f"master-{resource}")
             if PACEMAKER.is_true(cib.meta(resource, "promotable")[0]) and score_of(score) <= 0:
-                yield Cause(f"the agent of {resource} gave {node} no positive promotion score ({score or 'none'})")
+                yield Cause(
+                    "no-promotion-score",
+                    f"the agent of {resource} gave {node} no positive promotion score ({score or 'none'})",
+                )
         yield from self._conflicts(node)
 
     def _conflicts(self, node: str) -> Iterator[Cause]:
@@ -147,13 +166,15 @@ class Placement:
                 if (needed := sum(score_of(demand.get(name)) for demand in demands)) > score_of(capacity.get(name)):
                     setting = f"the utilization `{name}={capacity.get(name, 0)}` of {node}"
                     strategy = quoted(cib.properties, "^placement-strategy=")
-                    yield Cause(f"{node} lacked the capacity of {name}={needed}", listed(setting, strategy))
+                    yield Cause(
+                        "no-capacity", f"{node} lacked the capacity of {name}={needed}", listed(setting, strategy)
+                    )
         for constraint in cib.constraints("rsc_colocation"):
             pair = {constraint.get("rsc", ""), constraint.get("with-rsc", "")}
             others = sorted(name for name in pair - self._names if set(cib.primitives(name)) & set(running))
             if score_of(constraint.get("score")) <= -INFINITY and pair & self._names and others:
                 setting = f"the colocation {constraint.get('id')} (-INFINITY)"
-                yield Cause(f"it must stay apart from {others[0]}, which ran on {node}", setting)
+                yield Cause("anti-colocation", f"it must stay apart from {others[0]}, which ran on {node}", setting)
 
     def _running_on(self, node: str) -> list[str]:
         states = (state for state in self._cib.root.iterfind("status/node_state") if state.get("uname") == node)

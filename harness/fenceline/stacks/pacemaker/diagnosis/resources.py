@@ -9,17 +9,17 @@ from typing import cast
 from fenceline.core.clock import SECOND
 from fenceline.daemons.declared import PREPARE_AGENT
 from fenceline.judge.timeline.history import first
-from fenceline.judge.timeline.intervals import Span
+from fenceline.judge.timeline.intervals import FOREVER, Span
 from fenceline.judge.timeline.resource_actions import resource_names
 from fenceline.model.booleans import PACEMAKER
 from fenceline.model.event import Decision
-from fenceline.report.explanation.diagnosis import Cause, Wait, listed
+from fenceline.report.explanation.diagnosis import Cause, Wait, joined, listed
 from fenceline.report.explanation.failure import Failure
 from fenceline.report.explanation.links import SLOW_S, timed_decisions
 from fenceline.report.explanation.new_lines import sounds_like_error
 from fenceline.report.merged_log import filled
 from fenceline.stacks.pacemaker.diagnosis.placement import Placement
-from fenceline.stacks.pacemaker.diagnosis.scheduler_input import SchedulerInputs, quoted
+from fenceline.stacks.pacemaker.diagnosis.scheduler_input import SchedulerInputs, explaining, quoted
 from fenceline.stacks.pacemaker.settings import PacemakerSettings
 
 #: The agents of the resources that Fenceline observes, apart from applications.
@@ -67,7 +67,17 @@ class ServiceResources:
                     yield Wait(span, self.failed_operation(span, event), is_obstacle=True)
             elif event.resource in needed or not needed:
                 text = filled("the cluster waited for the {action} of {resource} on {on}", event)
-                yield Wait(span, Cause(text + self._output(span, event), self._durations(event)))
+                yield Wait(
+                    span,
+                    Cause(
+                        self._name("operation-slow", event),
+                        text + self._output(span, event),
+                        self._durations(span, event),
+                    ),
+                )
+
+    def _name(self, outcome: str, event: Decision) -> str:
+        return f"{outcome}:{self._cib.agent_type(event.resource)}:{event.action}"
 
     def _output(self, span: Span, event: Decision) -> str:
         """Return a clause with what the agent, the unit or the application logged during an operation."""
@@ -77,10 +87,11 @@ class ServiceResources:
             span = Span(min(span.start_ns, self._failure.span.start_ns), span.end_ns)
         return self._failure.complaint(span.widened(0, SECOND // 20), node, terms)
 
-    def _durations(self, event: Decision) -> str:
-        """Return the parameters and the lines of a unit that govern how long an operation takes."""
+    def _durations(self, span: Span, event: Decision) -> str:
+        """Return the parameters and the lines of a unit that can explain why an operation took ``span``."""
         resource, action = event.resource, event.action
-        parameters = quoted(self._cib.parameters(resource), r"^\w*(?:wait|delay|time|grace|fsck|unmount)", resource)
+        values = explaining(self._cib.parameters(resource), span & self._failure.span)
+        parameters = quoted(values, r"^\w*(?:wait|delay|time|grace|fsck|unmount)", resource)
         keys = ("ExecStop", "TimeoutStopSec", "KillSignal") if action == "stop" else ("ExecStartPre", "ExecStartPost")
         is_lease = "leasetime" in parameters
         lease = self._failure.settings.quote("nfs.conf", "lease-time") if is_lease else ""
@@ -99,15 +110,47 @@ class ServiceResources:
         text, said = filled("the {action} of {resource} on {on} ", event), self._output(span, event)
         if event.has_timed_out:
             timeout = self._cib.operation_text(resource, action, "timeout")
-            durations = "" if action == "monitor" else self._durations(event)
+            durations = "" if action == "monitor" else self._durations(span, event)
             # More time does not help a start that has reported an error.
             is_stuck = action == "start" and sounds_like_error(said.replace(resource, ""))
             settings = "" if is_stuck else listed(durations, timeout)
-            return Cause(f"{text}{result.partition(' (')[0].lower()}{said}", settings)
+            return Cause(
+                self._name("operation-timed-out", event), f"{text}{result.partition(' (')[0].lower()}{said}", settings
+            )
         parameters = self._cib.parameters(resource)
         named = {name: value for name, value in parameters.items() if len(value) > 3 and value in result + said}
-        settings = self._durations(event) if action == "stop" else ""
-        return Cause(f'{text}returned "{result}"{said}', settings or quoted(named, "", resource))
+        settings = self._durations(span, event) if action == "stop" else ""
+        return Cause(
+            self._name("operation-failed", event),
+            f'{text}returned "{result}"{said}',
+            settings or quoted(named, "", resource),
+        )
+
+    def missing_behind_address(self) -> Iterator[Wait]:
+        """Yield the times in which a node had the address, while a later resource of its group was not running."""
+        address = self.resource_for("address")
+        group = self._cib.primitives(address)
+        later = group[group.index(address) + 1 :] if address in group else []
+        for span, event in self.operations:
+            if event.resource in later and event.action in ("start", "stop"):
+                own = [
+                    other
+                    for other, each in self.operations
+                    if (each.resource, each.on, each.action) == (address, event.on, event.action)
+                ]
+                if event.action == "stop":
+                    gap = Span(
+                        span.start_ns,
+                        min((each.end_ns for each in own if each.end_ns > span.start_ns), default=FOREVER),
+                    )
+                else:
+                    gap = Span(
+                        max((each.start_ns for each in own if each.start_ns < span.end_ns), default=span.start_ns),
+                        span.end_ns,
+                    )
+                text = f"{event.on} had the address while {event.resource} was not running, which comes after it"
+                settings = f"the order of the group: {', '.join(group)}"
+                yield Wait(gap, Cause("address-without-resource", text, settings), is_obstacle=True)
 
     def obstacles(self, t_ns: int) -> Iterator[Cause]:
         """Yield why the transition that began at ``t_ns`` could not bring the service back."""
@@ -122,7 +165,11 @@ class ServiceResources:
                 policy = policy or quoted(cib.properties, "^stonith-enabled=")
             if policy or event.rc == _OCF_ERR_CONFIGURED:
                 cause = self.failed_operation(span, event)
-                yield Cause(f"Pacemaker attempted no recovery after {cause.text}", listed(policy, cause.settings))
+                yield Cause(
+                    joined("no-recovery", cause.name),
+                    f"Pacemaker attempted no recovery after {cause.text}",
+                    listed(policy, cause.settings),
+                )
         nodes = sorted(cib.online_nodes(), key=lambda node: node == self._failure.old_owner)
         for resources in (placement.together, *([name] for name in placement.needed if name not in placement.together)):
             reasons = [first(self.why_not_on(Placement(cib, resources), node, t_ns)) for node in nodes]
@@ -130,7 +177,9 @@ class ServiceResources:
                 name = self._failure.service if resources is placement.together else f"its dependency {resources[0]}"
                 named = list(filter(None, reasons))[:2]
                 text = f"the scheduler had no node for {name}, because {', and '.join(cause.text for cause in named)}"
-                yield Cause(text, listed(*(cause.settings for cause in named)))
+                yield Cause(
+                    joined(*sorted(cause.name for cause in named)), text, listed(*(cause.settings for cause in named))
+                )
 
     def why_not_on(self, placement: Placement, node: str, t_ns: int) -> Iterator[Cause]:
         """Like ``Placement.why_not_on``, but name the failure behind a fail count."""
@@ -148,7 +197,11 @@ class ServiceResources:
                     for record in self._failure.faults
                     if record.impact.stopped or node in record.begin.targets
                 )
-                yield Cause(cause.text, listed(cause.settings, is_past and reason and reason.settings))
+                yield Cause(
+                    joined(cause.name, is_past and reason and reason.name),
+                    cause.text,
+                    listed(cause.settings, is_past and reason and reason.settings),
+                )
             elif is_behind and not reason:
                 yield self.failed_operation(span, event)
         yield from filter(None, [reason])
@@ -165,7 +218,11 @@ class ServiceResources:
                 settings = listed(cause.settings, threshold, quoted(self._cib.properties, "^start-failure-is-fatal=f"))
                 text = f"Pacemaker kept retrying on the same node, with {len(same)} failures: {cause.text}"
                 period_ns = event.t_ns - same[-2].t_ns
-                yield Wait(Span(same[0].t_ns, event.t_ns + period_ns), Cause(text, settings), is_obstacle=True)
+                yield Wait(
+                    Span(same[0].t_ns, event.t_ns + period_ns),
+                    Cause(joined("retried-in-place", cause.name), text, settings),
+                    is_obstacle=True,
+                )
 
     def resource_for(self, kind: str) -> str:
         """Return the resource behind an observed "address", "mount" or "listen", or ""."""

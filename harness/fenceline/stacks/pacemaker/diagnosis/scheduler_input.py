@@ -9,6 +9,7 @@ from collections import Counter
 from collections.abc import Iterator
 from xml.etree import ElementTree as ET
 
+from fenceline.judge.timeline.intervals import Span
 from fenceline.model.node_logs import CLUSTER_FOLDER
 from fenceline.model.run_folder import read_run_file
 from fenceline.report.explanation.failure import shortened
@@ -16,6 +17,8 @@ from fenceline.report.run_record import RunRecord
 
 _MAX_BYTES = 16 * 2**20
 _ENDLESS_S = 1e9
+#: A duration explains a wait if it is at least this share of it. An agent may apply it several times.
+_MIN_SHARE = 0.25
 _RESOURCE_TAGS = ("primitive", "group", "clone", "master", "bundle")
 
 
@@ -29,6 +32,11 @@ def quoted(values: dict[str, str], pattern: str, owner: str = "") -> str:
     texts = [f"{name}={value}" for name, value in values.items() if not re.search("pass|secret|community", name)]
     phrase = ", ".join(f"`{shortened(text)}`" for text in texts if re.search(pattern, text))
     return f"{phrase} of {owner}" if phrase and owner else phrase
+
+
+def explaining(values: dict[str, str], wait: Span) -> dict[str, str]:
+    """Return ``values`` without the durations that are too short to explain ``wait``."""
+    return {name: value for name, value in values.items() if interval_s(value) >= _MIN_SHARE * wait.seconds}
 
 
 class Cib:
@@ -62,6 +70,10 @@ class Cib:
         """Return the agent of a primitive, such as "ocf:heartbeat:nginx", or ""."""
         element = self._resources.get(resource)
         return "" if element is None else ":".join(filter(None, map(element.get, ("class", "provider", "type"))))
+
+    def agent_type(self, resource: str) -> str:
+        """Return the last part of the agent, such as "nginx"."""
+        return self.agent(resource).rpartition(":")[2] or "unknown"
 
     def parameters(self, resource: str, kind: str = "instance_attributes") -> dict[str, str]:
         """Return the instance attributes of ``resource``, or those of another ``kind`` such as "utilization"."""

@@ -1,0 +1,11 @@
+# See advice.py.
+software-not-enabled:
+  try:
+  - {stack.start: boot}
+unflushed-writes:
+  purpose: Flushing makes writes slower, and keeps a power cut from losing them.
+  try:
+  - {"*.sync": true}
+  - {stack.persistence: always}
+unannounced:
+  purpose: Gratuitous ARP tells the neighbours that the address has moved.
