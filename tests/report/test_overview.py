@@ -329,3 +329,23 @@ def test_the_benchmark_finds_a_step_in_moderate_noise():
 )
 def test_a_pass_above_the_budget_is_explained(seconds, verdict, is_explained):
     assert ("that budget does not apply" in overview([figures(1, seconds, verdict)]).sentence) is is_explained
+
+
+def phased(starts_s, detections_s=(3.1, 6.4, 4.2, 7.0, 3.6, 3.3)):
+    """Return one run for each build. The last follows an update, and the detection scatters far more than the start."""
+    return [
+        figures(night, a + b, phases=(("detect", a), ("start", b)), versions={"app": night == len(starts_s)})
+        for night, (a, b) in enumerate(zip(detections_s, starts_s, strict=False), 1)
+    ]
+
+
+def test_a_step_in_one_phase_is_found_in_its_first_build():
+    (row,) = overview(phased([0.76, 0.74, 0.77, 0.75, 0.76, 2.78])).regressions
+    assert row.regression.since.number == "6" and '"start" grew from 0.76 to 2.78 s' in row.trend_text
+    assert not overview(phased([0.76, 0.74, 0.77, 0.75, 0.76, 0.86])).regressions
+
+
+def test_a_history_that_is_too_short_to_decide_says_so():
+    short = overview(phased([0.76, 2.78], [4.0, 4.0]))
+    assert not short.regressions and "(1 earlier build) is too short to decide" in short.text()
+    assert "too short" not in overview(phased([0.76, 0.77], [4.0, 4.0])).text()

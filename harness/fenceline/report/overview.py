@@ -12,7 +12,7 @@ from fenceline.core.terminal import printable
 from fenceline.model.verdict import Verdict
 from fenceline.report.builds import Build, Point, builds_of, points_of
 from fenceline.report.history import Figures, RunKind, Series, failover_times
-from fenceline.report.regression import Regression, find_regression
+from fenceline.report.regression import Regression, find_regression, undecided_text
 from fenceline.report.stats import Duration, duration_percentile
 
 COLUMNS = ("Scenario", "Result", "Downtime", "Budget", "Used", "Change", "p95")
@@ -52,6 +52,12 @@ class Row:
     def kind(self) -> RunKind:
         """Only plain scenarios are checked for regressions."""
         return self.latest.runs[-1].kind
+
+    @property
+    def trend_text(self) -> str:
+        """Its regression, or that its history is too short to judge a rise. It may be ""."""
+        is_checked = self.kind is RunKind.SCENARIO and self.is_current
+        return str(self.regression) if self.regression else undecided_text(self.points) if is_checked else ""
 
     @property
     def verdict(self) -> Verdict:
@@ -216,7 +222,7 @@ class Overview:
         return "\n\n".join(paragraphs) + "\n"
 
     def _regression_lines(self) -> list[str]:
-        return [f"{row.title}: {row.regression}" for row in self.rows if row.regression]
+        return [f"{row.title}: {text}" for row in self.rows if (text := row.trend_text)]
 
 
 def overview(runs: Sequence[Figures], only: Iterable[Path | str] | None = None) -> Overview:

@@ -3,6 +3,8 @@
 Every earlier build is tried as the first slow one, against the builds before it. So a regression never becomes the
 baseline by lasting: it ends when the failover is fast again, or when the user accepts it.
 
+A step in one phase may vanish in the scatter of the others, so each phase is tested too.
+
 The rank test of ``fenceline compare`` ignores the size of a step, and so can decide nothing from one or two runs.
 Student's t-test can. ``benchmarks/regression_detection.py`` measures the effect of the constants.
 """
@@ -23,6 +25,8 @@ from fenceline.report.stats import Duration, t_test
 
 #: A rise must exceed this share of the earlier downtime, these seconds, and the error of a build's mean.
 MIN_RISE, MIN_RISE_S = 0.1, 0.05
+#: The rise of a single phase must also exceed this share of the whole downtime.
+_MIN_PHASE_RISE = 0.05
 #: The significance levels for a build with and without a recorded change. There are many more of the latter.
 ALPHA_AFTER_CHANGE, ALPHA = 0.003, 0.0006
 #: Without a recorded change, a build with fewer runs gets a proportionally stricter level.
@@ -79,6 +83,31 @@ class _Sample(NamedTuple):
     runs: list[Figures]
     mean_s: float
     changes: tuple[Change, ...]
+    #: The seconds of each run that are tested, if they are not its downtime.
+    phase_s: tuple[float, ...] = ()
+
+    def of_phase(self, name: str) -> _Sample:
+        """Return the sample with the times of one phase."""
+        seconds = tuple(dict(run.phases).get(name, 0.0) for run in self.runs)
+        return self._replace(mean_s=fmean(seconds), phase_s=seconds)
+
+
+def undecided_text(points: Sequence[Point]) -> str:
+    """Return a sentence if the last of ``points`` looks slower, but follows too few builds to tell. Otherwise ""."""
+    samples = _samples(points)
+    if not 1 < len(samples) <= _ENOUGH_BUILDS or samples[-1].build != points[-1].build:
+        return ""
+    *earlier, last = samples
+    levels = [("the downtime", _level_s(earlier), last.mean_s)]
+    levels += [
+        (f'the phase "{name}"', _phase_level_s(earlier, name), _phase_level_s([last], name))
+        for name in _phase_names([last])
+    ]
+    name, before_s, after_s = max(levels, key=lambda level: level[2] - level[1])
+    if after_s - before_s <= max(MIN_RISE * levels[0][1], MIN_RISE_S):
+        return ""
+    builds = f"{len(earlier)} earlier build{'s' * (len(earlier) > 1)}"
+    return f"The history ({builds}) is too short to decide: {name} grew from {before_s:.2f} to {after_s:.2f} s."
 
 
 def find_regression(points: Sequence[Point]) -> Regression | None:
@@ -95,18 +124,19 @@ def find_regression(points: Sequence[Point]) -> Regression | None:
 
 def _find(samples: list[_Sample], first_start: int) -> Regression | None:
     """Return the most certain regression that begins at the index ``first_start`` or later."""
-    steps = [
-        (p_value / _alpha(samples[start]), start, before)
-        for start in range(first_start, len(samples))
-        for before in _baselines(samples[max(start - _WINDOW, 0) : start])
-        if (p_value := _p_slower(before, samples[start:])) < _alpha(samples[start])
+    names = _phase_names(samples[-CONFIRMING_BUILDS:])
+    # The phases share one significance level (Bonferroni).
+    steps = list(_steps(samples, first_start, 1)) or [
+        step
+        for name in (names if len(names) > 1 else ())
+        for step in _steps([sample.of_phase(name) for sample in samples], first_start, len(names))
     ]
     if not steps:
         return None
-    _, start, before = min(steps, key=lambda step: step[0])
+    _, start, builds = min(steps, key=lambda step: step[0])
+    before = [sample for sample in samples if sample.build in builds]
     first, recent = samples[start], samples[start:][-CONFIRMING_BUILDS:]
-    names = dict.fromkeys(name for run in _runs(recent) for name, _ in run.phases)
-    levels = ((name, _phase_level_s(before, name), _phase_level_s(recent, name)) for name in names)
+    levels = ((name, _phase_level_s(before, name), _phase_level_s(recent, name)) for name in _phase_names(recent))
     phases = [phase for phase in levels if phase[2] > phase[1]]
     return Regression(
         since=first.build,
@@ -116,6 +146,18 @@ def _find(samples: list[_Sample], first_start: int) -> Regression | None:
         phase=max(phases, key=lambda phase: phase[2] - phase[1], default=None),
         changes=first.changes,
     )
+
+
+def _steps(samples: list[_Sample], first_start: int, tests: int) -> Iterator[tuple[float, int, set[Build]]]:
+    """Yield (p-value by significance level, index, builds of the baseline) for each significant rise."""
+    for start in range(first_start, len(samples)):
+        for before in _baselines(samples[max(start - _WINDOW, 0) : start]):
+            if (share := tests * _p_slower(before, samples[start:]) / _alpha(samples[start])) < 1:
+                yield share, start, {sample.build for sample in before}
+
+
+def _phase_names(samples: Sequence[_Sample]) -> list[str]:
+    return list(dict.fromkeys(name for run in _runs(samples) for name, _ in run.phases))
 
 
 def _samples(points: Sequence[Point], min_runs: int = 1) -> list[_Sample]:
@@ -169,7 +211,8 @@ def _p_slower(before: list[_Sample], after: list[_Sample]) -> float:
         return 1.0
     before_s = _level_s(before)
     error_s = median(run.plus_minus / len(sample.runs) ** 0.5 for sample in before for run in sample.runs)
-    rise_s = max(MIN_RISE * before_s, MIN_RISE_S, error_s)
+    whole_s = median(run.downtime_s for run in _runs(before)) if before[0].phase_s else 0.0
+    rise_s = max(MIN_RISE * before_s, MIN_RISE_S, error_s, _MIN_PHASE_RISE * whole_s)
     is_slow = min(_level_s(after[-CONFIRMING_BUILDS:]), _level_s(after[-_WINDOW:])) > before_s + rise_s
     if not is_slow or not _stays_above(after, before_s + rise_s / 2):  # half, so that noise does not end the flag
         return 1.0
@@ -179,7 +222,7 @@ def _p_slower(before: list[_Sample], after: list[_Sample]) -> float:
     def values(samples: list[_Sample]) -> list[float]:
         if len(usual) >= _ENOUGH_BUILDS or not after[0].changes:
             return [sample.mean_s for sample in samples]
-        return [run.downtime_s for run in _runs(samples)]
+        return [each for sample in samples for each in sample.phase_s or (run.downtime_s for run in sample.runs)]
 
     # A build that is slower still adds variance. It is capped, so that it does not take the flag away.
     slow_s = values(after[:_WINDOW])
@@ -206,7 +249,7 @@ def _level_s(samples: Sequence[_Sample]) -> float:
 
 def _phase_level_s(samples: Sequence[_Sample], name: str) -> float:
     """The same statistic as ``_level_s``. The median of the runs would miss a rise in a minority of them."""
-    return median(fmean(dict(run.phases).get(name, 0.0) for run in sample.runs) for sample in samples)
+    return _level_s([sample.of_phase(name) for sample in samples])
 
 
 def _runs(samples: Sequence[_Sample]) -> list[Figures]:
