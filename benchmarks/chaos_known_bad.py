@@ -25,7 +25,7 @@ from itertools import pairwise, product
 from pathlib import Path
 
 from fenceline.chaos.campaign_store import STORE_FILE, CampaignStore
-from fenceline.chaos.confirmation import Confirmation, ConfirmPlan
+from fenceline.chaos.experiment import Experiment, ExperimentPlan
 from fenceline.chaos.generation.generator import ScheduleGenerator
 from fenceline.chaos.outcome import Outcome
 from fenceline.chaos.plan import Plan
@@ -46,7 +46,7 @@ from fenceline.model.impact import Impact
 
 _DRIVER, _PROFILE = "virtual", "everything"
 _CAMPAIGN_EPISODES, _LENGTH_S = 1000, 45.0
-_PLAN = ConfirmPlan(_DRIVER, _LENGTH_S, disk=10 * 2**30, hang_timeout=900.0)
+_PLAN = ExperimentPlan(_DRIVER, _LENGTH_S)
 #: The seeds of a campaign's episodes, in order.
 _SEEDS = [Plan(topologies=("any",)).episode_settings("any", index)[1] for index in range(_CAMPAIGN_EPISODES)]
 
@@ -192,7 +192,7 @@ def run_next_episodes(defects: list[SeededDefect], folder: Path, jobs: int) -> N
     plan = replace(_PLAN, episodes=len(schedules))
     campaign_folder = folder / str(len(list(folder.glob(f"*/{STORE_FILE}"))))
     with closing(CampaignStore(campaign_folder, plan)) as store:
-        Confirmation(
+        Experiment(
             campaign_folder,
             plan,
             store,
@@ -201,7 +201,7 @@ def run_next_episodes(defects: list[SeededDefect], folder: Path, jobs: int) -> N
             reap_dead,
             log_progress,
             origin="benchmarks.chaos_known_bad",
-            schedules=schedules,
+            study=lambda trials: trials.outcomes(schedules),
         ).run()
 
 

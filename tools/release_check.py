@@ -66,6 +66,7 @@ _HOST_CHECKS = {
     "attach through a jump host": ".venv/bin/python -m benchmarks.attach.access --release bookworm",
     "provisioning by script, sweep and --keep-on-failure": ".venv/bin/pytest release/test_workflows.py",
     "a journal replay, and the probes of live clusters": ".venv/bin/pytest release/test_realism.py",
+    "nightly failures that our own configuration caused": ".venv/bin/pytest release/test_nightly.py",
     "a third-party disk image": "env FENCELINE_OWN_IMAGE=make .venv/bin/pytest tests/machines/image/test_own_image.py",
     "the container and the generated CI jobs": "script/check-container",
     "KVM on Debian 13": "script/check-kvm-host",
@@ -129,7 +130,7 @@ def all_checks() -> Iterator[Check]:
     topologies = nightly["topologies"]
     for number, topology in enumerate(topologies):
         episodes = len(range(number, EPISODES, len(topologies)))
-        plan = nightly | {"topologies": [topology], "episodes": episodes, "clusters": 1, "min_decided": 1}
+        plan = nightly | {"topologies": [topology], "episodes": episodes, "clusters": 1, "min_decided": 1, "triage": 0}
         command = (
             ".venv/bin/fenceline chaos nightly {folder}/plan.yaml --baseline nightly/baseline.yaml -o {folder}/runs"
         )

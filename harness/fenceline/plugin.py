@@ -199,6 +199,7 @@ def _configure_remote_runs(config: pytest.Config, summary: SessionSummary) -> No
     target, allure, progress = _remote_target(config), config.getoption("--alluredir", None), TerminalWriter(config)
     options = option_arguments(config, "seed", "boot-seed", "repeat", "rebuild", "release", "time-scale")
     options += option_arguments(config, "no-snapshots")
+    options += [f"--fenceline-set={setting}" for setting in option(config, "set")]
     options += [f"--fenceline-gate={gate}" for gate in option(config, "gate")]  # they decide the test ids
     assert target is not None
     connect: Callable[[], Fleet | SshWorker]
@@ -516,7 +517,9 @@ def fenceline_context(request: pytest.FixtureRequest, fenceline_pool: ClusterPoo
         require_space(_runs_dir(config))
         run = Run(Run.new_folder(_runs_dir(config), title), info, fenceline_pool.log)
     request.addfinalizer(functools.partial(os.close, mark_in_use(run.folder)))
-    context = ScenarioContext(run, fenceline_pool, project_of(config).topologies, option(config, "release"))
+    context = ScenarioContext(
+        run, fenceline_pool, project_of(config).topologies, option(config, "release"), option(config, "set")
+    )
     request.node.stash[_CONTEXT] = context
     request.node.stash[FAILURE_TEXT] = ""  # the reruns of a sweep share the item
     yield context

@@ -1,7 +1,8 @@
 """A worker without clusters: ``python -m tests.chaos.fakeworker SCRIPT``.
 
-SCRIPT is a JSON file that maps an episode's number to its behaviour: "hang", "die", "fail", or "fill" (the disk). Each
-episode adds a line to the ``.episodes`` file next to the script.
+SCRIPT is a JSON file that maps an episode's number to its behaviour: "hang", "die", "fail", or "fill" (the disk). An
+experiment's runs follow the entry "experiments" instead. Each episode adds a line to the ``.episodes`` file next to the
+script.
 """
 
 from __future__ import annotations
@@ -12,7 +13,7 @@ import sys
 import threading
 from pathlib import Path
 
-from fenceline.chaos.findings.finding import Violation
+from fenceline.chaos.findings.finding import Finding, Violation
 from fenceline.chaos.outcome import Outcome
 from fenceline.chaos.schedule import SCHEDULE_FILE, Schedule, dump_schedule
 from fenceline.chaos.workers.process import serve
@@ -28,7 +29,7 @@ def main() -> None:
     def run_episode(schedule: Schedule, folder: Path, origin: str) -> Outcome:
         with script.with_suffix(".episodes").open("a") as record:
             record.write(f"{int(folder.name)} {schedule.seed} {os.getpid()}\n")
-        behaviour = behaviours.get(str(int(folder.name)), "")
+        behaviour = behaviours.get("experiments" if origin.startswith("an experiment") else str(int(folder.name)), "")
         if behaviour == "hang":
             threading.Event().wait()
         if behaviour == "die":
@@ -52,7 +53,7 @@ def main() -> None:
                 1,
                 hits,
                 ("steady", "fencing"),
-                violations=(Violation("single mount", "twice", ("stun", behaviour[5:] or "hang")),),
+                findings=(Finding((Violation("single mount", "twice"),), behaviour[5:] or "fence-race"),),
             )
         return Outcome(
             Verdict.PASS,

@@ -18,7 +18,7 @@ import pytest
 from fenceline.chaos.campaign import EPISODES, Campaign, next_topology
 from fenceline.chaos.campaign_store import CampaignFileError, CampaignStore
 from fenceline.chaos.disk_limit import enforce_limit, size_bytes, trim
-from fenceline.chaos.findings.finding import Violation
+from fenceline.chaos.findings.finding import Finding, Violation
 from fenceline.chaos.history import open_chaos_history
 from fenceline.chaos.outcome import Outcome, outcome_from_json, outcome_to_json
 from fenceline.chaos.plan import Plan, PlanError, load_plan
@@ -225,18 +225,17 @@ def run_and_summarize(tmp_path, name: str, script: dict):
         return summary, campaign_page(summary, history, campaign.folder)
 
 
-def test_episodes_with_the_same_violation_share_a_finding(tmp_path):
-    summary, page = run_and_summarize(tmp_path, "night-1", {"1": "fail", "2": "fail", "4": "fail power-off"})
-    assert [(item.finding.suspects, item.episodes) for item in summary.findings] == [
-        (("stun", "hang"), (1, 2)),
-        (("stun", "power-off"), (4,)),
-    ]
+def test_episodes_with_the_same_cause_share_a_finding(tmp_path):
+    summary, page = run_and_summarize(tmp_path, "night-1", {"1": "fail", "2": "fail", "4": "fail no-fencing"})
+    assert {
+        cause.name: [episode.number for episode in cause.findings[0].case.episodes] for cause in summary.causes
+    } == {"fence-race": [1, 2], "no-fencing": [4]}
     assert summary.status == 1 and page.index("Findings") < page.index("Coverage") < page.index("Episodes")
 
 
 def test_a_finding_whose_run_folder_is_gone_has_no_link(tmp_path):
     """The disk limit or the user may have removed the folder."""
-    summary, page = run_and_summarize(tmp_path, "night-1", {"2": "fail power-off"})
+    summary, page = run_and_summarize(tmp_path, "night-1", {"2": "fail no-fencing"})
     assert ">open</a>" in page
     shutil.rmtree(tmp_path / "night-1")
     with open_chaos_history(tmp_path / "history.sqlite") as history:
@@ -260,35 +259,34 @@ def test_an_unfinished_episode_is_counted_separately(tmp_path):
 def test_junit_counts_failures_and_errors(tmp_path):
     summary, _ = run_and_summarize(tmp_path, "night-1", {"1": "fail", "2": "die"})
     suite = ET.fromstring(junit(summary))
-    assert (suite.get("tests"), suite.get("failures"), suite.get("errors")) == ("7", "1", "2")  # one for the campaign
-    assert suite.find("testcase/failure").get("message").endswith("Verdict FAIL: single mount: twice")
+    assert (suite.get("tests"), suite.get("failures"), suite.get("errors")) == ("8", "1", "2")  # one for the campaign
+    assert suite[0].get("name") == "fence-race" and "it violates safety" in suite[0].find("failure").get("message")
 
 
 def allure_results(folder):
     results = [json.loads(path.read_text()) for path in folder.glob("*-result.json")]
-    return {int(result["name"].split()[1].rstrip(":")): result for result in results if "fullName" in result}
+    names = {result["name"].split()[1].rstrip(":"): result for result in results if "fullName" in result}
+    return {int(name) if name.isdecimal() else name: result for name, result in names.items()}
 
 
-def test_allure_shows_each_episode_and_whether_its_finding_is_new(tmp_path):
+def test_allure_shows_each_cause_and_each_episode(tmp_path):
     summary, _ = run_and_summarize(tmp_path, "night-1", {"1": "fail", "2": "die"})
     write_allure(summary, results := tmp_path / "allure-results")
     by_number = allure_results(results)
     assert {number: item["status"] for number, item in by_number.items()} == {
         0: "passed",
-        1: "failed",
+        "fence-race": "failed",
+        1: "skipped",
         2: "broken",
         3: "passed",
         4: "passed",
         5: "passed",
     }
     assert "downtime not measured" in by_number[2]["name"] and "stop" not in by_number[2]
-    failed = by_number[1]
-    assert failed["statusDetails"]["message"].splitlines() == [
-        "not in the baseline: single mount. Verdict FAIL: single mount: twice",
-        "[category FAIL: single mount]",
-    ]
-    assert {"name": "tag", "value": "new finding"} in failed["labels"] and failed["statusDetails"]["known"] is False
-    assert [item["name"] for item in failed["attachments"]] == ["schedule", "timeline"]
+    failed = by_number["fence-race"]
+    assert failed["statusDetails"]["message"].endswith("\n[category FAIL: single mount]")
+    assert {"name": "tag", "value": "failed finding"} in failed["labels"] and failed["statusDetails"]["known"] is False
+    assert [item["name"] for item in by_number[1]["attachments"]] == ["schedule", "timeline"]
     assert all((results / item["source"]).stat().st_size for item in failed["attachments"])
     assert failed["links"][0]["url"].startswith("file:///")
 
@@ -321,7 +319,7 @@ def test_an_outcome_survives_a_json_round_trip():
         (Duration(1.5),),
         Duration(2.0),
         3.0,
-        (Violation("single mount", "twice", ("stun node=active",)),),
+        (Finding((Violation("single mount", "twice", 2.0),), "fence-race", faults=("stun node=active",)),),
         "an observer died",
     )
     assert outcome_from_json(outcome_to_json(outcome)) == outcome
@@ -356,7 +354,7 @@ def test_a_resumed_campaign_repeats_no_schedule_and_keeps_its_turns(tmp_path):
     resumed = ScriptedCampaign(tmp_path / "night", plan=plan)
     resumed.run()
     episodes = list(resumed.store.episodes())
-    assert [episode.topology for episode in episodes[:4]] == ["web-iscsi"] * 2 + ["ledger-drbd"] * 2
+    assert [episode.topology for episode in episodes[:2]] == ["web-iscsi", "ledger-drbd"]
     assert len({episode.schedule for episode in episodes}) == len(resumed.store.worker_times_s()) == 6
 
 
@@ -391,3 +389,20 @@ def test_the_first_episode_of_a_block_forms_the_cluster_for_the_others(tmp_path)
     schedules = [parse_yaml(episode.schedule) for episode in campaign.store.episodes()]
     first, fourth = schedules[0]["seed"], schedules[3]["seed"]
     assert [schedule.get("boot_seed") for schedule in schedules] == [None, first, first, None, fourth, fourth]
+
+
+def test_a_short_campaign_reaches_every_topology_before_it_repeats_one(tmp_path):
+    names = ("web-iscsi", "ledger-drbd", "web-bond", "lvs-keepalived")
+    campaign = ScriptedCampaign(tmp_path / "night", plan=PLAN.model_copy(update={"topologies": names, "seed": 5}))
+    campaign.run()
+    assert [episode.topology for episode in campaign.store.episodes()][:4] == [*names[1:], names[0]]
+
+
+def test_an_unknown_driver_is_refused_with_its_location(tmp_path):
+    plan = tmp_path / "plan.yaml"
+    for text, location in (("driver: vmware", "driver: "), ("confirm: {vmware: 2}", "confirm: ")):
+        plan.write_text(f"topologies: [web-iscsi]\n{text}\n")
+        with pytest.raises(PlanError, match=f"(?s){location}.*no driver 'vmware': there are auto, .*uml") as error:
+            load_plan(plan)
+        assert "plan.yaml" in error.value.message
+    assert Plan(topologies=("web-iscsi",), confirm={"uml": 2}).key == Plan(topologies=("web-iscsi",)).key

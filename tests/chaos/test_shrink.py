@@ -7,11 +7,13 @@ from collections.abc import Callable
 
 import pytest
 
+from fenceline.chaos.experiment import Rate
+from fenceline.chaos.findings.finding import Finding, Violation
 from fenceline.chaos.generation.generator import ScheduleGenerator
 from fenceline.chaos.outcome import Outcome
 from fenceline.chaos.profile import load_profile
 from fenceline.chaos.schedule import Schedule, ScheduleError, parse_schedule
-from fenceline.chaos.shrink import NotReproducedError, Rate, Shrinker
+from fenceline.chaos.shrink import NotReproducedError, Shrinker
 from fenceline.model.verdict import Verdict
 
 INVARIANT = "single mount"
@@ -57,7 +59,7 @@ STEP = {"fault": "clock-step", "with": {"node": "rs-02", "seconds": 77}, "at": 9
 def test_the_one_relevant_action_is_found(web):
     fake = FakeRunner(lambda schedule: "power-off" in faults(schedule))
     result = Shrinker(fake).shrink(long_schedule(web, POWER))
-    assert faults(result.schedule) == ["power-off"] and result.invariant == INVARIANT
+    assert faults(result.schedule) == ["power-off"] and result.finding.violates(INVARIANT)
     assert result.schedule.actions[0].lasts == 2 and result.schedule.actions[0].at == 2
     assert result.before == Rate(5, 5) == result.after
     assert result.runs == len(fake.schedules) < 30  # a real run takes a minute
@@ -110,7 +112,7 @@ def test_a_violation_of_another_invariant_does_not_count(web):
             return Outcome(Verdict.FAIL, "x", (INVARIANT,))
         return Outcome(Verdict.FAIL, "x", ("failover budget",))
 
-    result = Shrinker(run_schedule).shrink(long_schedule(web, POWER), INVARIANT)
+    result = Shrinker(run_schedule).shrink(long_schedule(web, POWER))
     assert faults(result.schedule) == ["power-off"]
 
 
@@ -123,7 +125,7 @@ def test_undecided_runs_do_not_count(web):
 
 def test_a_failure_that_does_not_recur_is_reported(web):
     with pytest.raises(
-        NotReproducedError, match=r"an invariant was violated in none of 5 runs \(the rate is below 43 %\)"
+        NotReproducedError, match=r"that failure occurred in none of 5 runs \(the rate is below 43 %\)"
     ) as error:
         Shrinker(FakeRunner(lambda schedule: False)).shrink(long_schedule(web, POWER))
     assert error.value.status == 3
@@ -176,3 +178,20 @@ def test_a_simpler_action_that_does_not_fit_the_topology_is_passed_over(web):
 
     (action,) = Shrinker(FakeRunner(rule)).shrink(long_schedule(web, POWER)).schedule.actions
     assert (action.fault, action.lasts) == ("power-off", 18)
+
+
+def test_the_same_invariant_with_another_cause_does_not_count(web):
+    def run_schedule(schedule: Schedule) -> Outcome:
+        cause = "fence-race" if {"power-off", "clock-step"} <= set(faults(schedule)) else "no-quorum"
+        return Outcome(Verdict.FAIL, "x", (INVARIANT,), findings=(Finding((Violation(INVARIANT),), cause),))
+
+    assert faults(Shrinker(run_schedule).shrink(long_schedule(web, POWER, STEP)).schedule) == [
+        "power-off",
+        "clock-step",
+    ]
+
+
+def test_each_repetition_has_another_seed(web):
+    fake = FakeRunner(lambda schedule: True)
+    Shrinker(fake).repeat(schedule := long_schedule(web, POWER))
+    assert fake.schedules[0] == schedule and len({each.seed for each in fake.schedules}) == 5

@@ -11,9 +11,8 @@ import tempfile
 from concurrent.futures import ProcessPoolExecutor
 from pathlib import Path
 
-from fenceline.chaos.findings.finding import save_findings
-from tests.corpus import DATA, ROOT, adversary, configurations, recording, runs
-from tests.corpus.findings import summarize
+from fenceline.judge import judge
+from tests.corpus import DATA, adversary, configurations, recording, runs
 
 VERDICTS, DIAGNOSTICS, OUTPUTS = DATA / "verdicts.txt", DATA / "diagnostics.txt", DATA / "outputs.json.xz"
 
@@ -97,14 +96,12 @@ def traces(_: argparse.Namespace) -> int:
     return int(set(current) != saved)
 
 
-def findings(args: argparse.Namespace) -> int:
-    """Compare the saved chaos episodes with nightly/baseline.yaml, and print the commands that complete it."""
-    summary = summarize(args.paths or sorted(runs.RUNS.glob("chaos*/*.json.xz")))
-    folder = ROOT / "reports" / "chaos" / "corpus"  # `fenceline chaos accept` looks here
-    folder.mkdir(parents=True, exist_ok=True)
-    save_findings(folder, (item.finding for item in summary.findings))
-    print(summary.text)
-    return summary.status
+def show(args: argparse.Namespace) -> int:
+    """Judge saved runs, and print why each has its verdict."""
+    for path in args.paths:
+        judgement = judge(*runs.load(path))
+        print(f"{path.name}: {judgement.verdict}: {judgement.reason}")
+    return 0
 
 
 def main() -> int:
@@ -112,15 +109,15 @@ def main() -> int:
     parser = argparse.ArgumentParser(prog="script/corpus", description=__doc__)
     parser.set_defaults(command=check)
     commands = parser.add_subparsers(title="commands (default: check)")
-    for command in (check, update, record, attack, traces, findings):
+    for command in (check, update, record, attack, traces, show):
         subparser = commands.add_parser(command.__name__, help=command.__doc__, description=command.__doc__)
         subparser.set_defaults(command=command)
         if command is record:
             subparser.add_argument(
                 "names", nargs="*", metavar="NAME", help=f"only these: {', '.join(recording.SCENARIOS)}, or a topology"
             )
-        if command is findings:
-            subparser.add_argument("paths", nargs="*", type=Path, metavar="RUN", help="these archives or run folders")
+        if command is show:
+            subparser.add_argument("paths", nargs="+", type=Path, metavar="ARCHIVE")
     args = parser.parse_args()
     return args.command(args)
 

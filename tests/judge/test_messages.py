@@ -7,10 +7,13 @@ import itertools
 
 import pytest
 
-from fenceline.judge import judge
+from fenceline.chaos.findings.incidents import findings_of
+from fenceline.judge import History, judge
+from fenceline.judge.verdict import judge_history
 from fenceline.model.verdict import CheckResult, ExemptionUse, Problem
+from fenceline.report.run_record import RunRecord
 from fenceline.report.tables import violations
-from tests.corpus import ROOT, findings, runs
+from tests.corpus import ROOT, runs
 from tests.judge.logs import green, topology
 
 
@@ -47,8 +50,9 @@ def test_scrambled_messages_change_no_verdict_and_no_baseline_match(pattern, mon
     archive = min(runs.RUNS.glob(f"{pattern}*"))
 
     def outcome():
-        matches = [(item.finding, item.state, item.entry) for item in findings.summarize([archive]).findings]
-        return decisions(*runs.load(archive)), matches
+        history = History(*runs.load(archive))
+        run = RunRecord(archive, history, judge_history(history), list(history.decisions), [], {})
+        return decisions(*runs.load(archive)), [(finding.key, finding.violations) for finding in findings_of(run)]
 
     before = outcome()
     scramble_messages(monkeypatch)

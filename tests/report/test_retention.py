@@ -98,7 +98,7 @@ def test_chaos_applies_the_setting_before_it_starts(project, monkeypatch, capsys
         raise HostError("machines would start")
 
     monkeypatch.setattr("fenceline.cli.commands.chaos.console_runner", start)
-    monkeypatch.setattr("fenceline.chaos.workers.pool.WorkerPool", start)
+    monkeypatch.setattr("fenceline.cli.commands.nightly.WorkerPool", start)
     monkeypatch.chdir(project.root)
     Path("plan.yaml").write_text("{topologies: [web-iscsi], profiles: {power: 1}, episodes: 1}")
     folder = old_folder(project.campaigns, 1)

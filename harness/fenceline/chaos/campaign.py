@@ -14,7 +14,7 @@ from pathlib import Path
 from statistics import fmean
 from typing import cast
 
-from fenceline.chaos.campaign_store import EPISODES, CampaignStore, episodes_by_finding
+from fenceline.chaos.campaign_store import EPISODES, CampaignStore
 from fenceline.chaos.disk_limit import enforce_limit, trim
 from fenceline.chaos.generation.generator import ScheduleGenerator
 from fenceline.chaos.outcome import Outcome, checked_outcome
@@ -211,8 +211,11 @@ class Campaign:
         if not self._topologies:  # the campaign may have been resumed
             self._topologies = {episode.number: episode.topology for episode in self.store.episodes()}
         topology = self._topologies.get(number - 1, "")
-        if number % plan.block == 0 or topology not in plan.topologies:
-            topology = next_topology(plan.topologies, self._topologies, self.store.worker_times_s())
+        # Each topology gets one episode before any gets a whole block. The seed decides which begins.
+        if number <= len(plan.topologies) or list(self._topologies.values()).count(topology) % plan.block == 0:
+            first = plan.seed % len(plan.topologies)
+            order = (*plan.topologies[first:], *plan.topologies[:first])
+            topology = next_topology(order, self._topologies, self.store.worker_times_s())
         index = list(self._topologies.values()).count(topology)
         profile, seed = plan.episode_settings(topology, index)
         _, boot_seed = plan.episode_settings(topology, index - index % plan.block)
@@ -290,8 +293,8 @@ class Campaign:
     def _deletion_order(self) -> list[str]:
         """Return the names of the episodes' folders: passes first, then repeated failures, then first failures."""
         finished = [episode for episode in self.store.episodes() if episode.outcome is not None]
-        groups = episodes_by_finding(finished).values()
-        failed, first = {episode.number for group in groups for episode in group}, {group[0].number for group in groups}
+        failed = {episode.number for episode in finished if episode.findings}
+        first = {finding.id: episode.number for episode in reversed(finished) for finding in episode.findings}.values()
         numbers = sorted(
             (episode.number for episode in finished), key=lambda number: (number in failed, number in first)
         )

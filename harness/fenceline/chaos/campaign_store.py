@@ -8,7 +8,7 @@ from __future__ import annotations
 import fcntl
 import os
 import sqlite3
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, replace
 from datetime import datetime
 from pathlib import Path
@@ -16,7 +16,7 @@ from typing import IO
 
 import yaml
 
-from fenceline.chaos.findings.finding import Finding, group_findings
+from fenceline.chaos.findings.finding import Finding
 from fenceline.chaos.outcome import Outcome, outcome_from_json, outcome_to_json
 from fenceline.chaos.plan import CampaignPlan
 from fenceline.chaos.schedule import check_topology_path, parse_schedule
@@ -59,15 +59,11 @@ class Episode:
         """The name of the topology. It comes from the campaign's own schedule, and never from a worker."""
         return str(parse_yaml(self.schedule)["topology"])
 
-
-def episodes_by_finding(episodes: Iterable[Episode]) -> dict[Finding, list[Episode]]:
-    """Return each finding of ``episodes``, with the episodes that have it."""
-    groups: dict[Finding, list[Episode]] = {}
-    for episode in episodes:
-        if episode.outcome is not None and (violations := episode.outcome.all_violations):
-            for finding in group_findings(episode.topology, violations):
-                groups.setdefault(finding, []).append(episode)
-    return groups
+    @property
+    def findings(self) -> list[Finding]:
+        """The findings of its outcome, with their topology."""
+        findings = self.outcome.all_findings if self.outcome else ()
+        return [replace(finding, topology=self.topology) for finding in findings]
 
 
 def _lock(folder: Path) -> IO[str]:

@@ -17,7 +17,7 @@ from dataclasses import replace
 from pathlib import Path
 
 from fenceline.chaos.executor import ScheduleExecutor
-from fenceline.chaos.findings.violations import violations_of
+from fenceline.chaos.findings.incidents import findings_of
 from fenceline.chaos.history import ChaosHistory
 from fenceline.chaos.outcome import InterruptedAfterVerdict, Outcome
 from fenceline.chaos.schedule import SCHEDULE_FILE, Schedule, check_schedule, dump_schedule, service_of, topology_of
@@ -195,13 +195,13 @@ class EpisodeRunner:
             if context.has_cluster:
                 self._release(context, judgement)
             if judgement is not None:
-                self._report(context, judgement, schedule, outcome)
+                outcome = self._report(context, judgement, schedule, outcome)
         except KeyboardInterrupt:
             if context.run.judgement is None:
                 raise
             with uninterrupted():
                 outcome = outcome or outcome_of(context.run.judgement, context)
-                self._report(context, context.run.judgement, schedule, outcome)
+                outcome = self._report(context, context.run.judgement, schedule, outcome)
             raise InterruptedAfterVerdict(outcome) from None
         return replace(outcome, full_folder=str(self.base)) if context.run.hit_full_disk else outcome
 
@@ -212,14 +212,20 @@ class EpisodeRunner:
         if problems:
             context.progress("the cluster did not recover and was removed: " + "; ".join(problems))
 
-    def _report(self, context: ScenarioContext, judgement: Judgement, schedule: Schedule, outcome: Outcome) -> None:
-        """Write the run's report and add it to the history. An error here must not lose the verdict."""
+    def _report(self, context: ScenarioContext, judgement: Judgement, schedule: Schedule, outcome: Outcome) -> Outcome:
+        """Write the run's report, add it to the history, and return ``outcome`` with its findings.
+
+        An error here must not lose the verdict.
+        """
         from fenceline.report import history
         from fenceline.report.run_page import write_run_page
+        from fenceline.report.run_record import load_run_record
         from fenceline.report.timeline import SVG_FILE, timeline_svg
 
         context.progress(f"verdict {judgement.verdict}: {judgement.reason}")
         try:
+            if outcome.failed:  # the diagnosis reads the nodes' settings, which the release has collected
+                outcome = replace(outcome, findings=findings_of(load_run_record(context.run.folder, judgement)))
             if self.writes_viewer_on_pass or judgement.verdict is not Verdict.PASS:
                 write_run_page(context.run.folder)
             else:
@@ -231,6 +237,21 @@ class EpisodeRunner:
                     ChaosHistory(db).record(schedule, outcome, begun)
         except Exception as problem:
             context.progress(f"the run's report could not be written: {problem!r}")
+        return outcome
+
+
+def saved_outcome(folder: Path) -> Outcome:
+    """Return the verdict, the findings and the failover times of the run in ``folder``, which may be a scenario's.
+
+    Raises:
+        OSError, ValueError, TopologyError: See ``load_run_record``.
+    """
+    from fenceline.report.run_record import load_run_record
+
+    run = load_run_record(folder)
+    findings = findings_of(run) if run.judgement.verdict is Verdict.FAIL else ()
+    failovers = tuple(failover_durations(run.judgement))
+    return Outcome(run.judgement.verdict, run.judgement.reason, (), str(folder), failovers=failovers, findings=findings)
 
 
 def outcome_of(judgement: Judgement, context: ScenarioContext) -> Outcome:
@@ -239,7 +260,6 @@ def outcome_of(judgement: Judgement, context: ScenarioContext) -> Outcome:
     # A safety violation gives FAIL even if the harness failed too. Accepting the violation must not hide that failure.
     results = judgement.results if judgement.verdict is Verdict.FAIL else ()
     violated = tuple(result.check for result in results if result.verdict is Verdict.FAIL)
-    topology = context.run.topology
     return Outcome(
         verdict=judgement.verdict,
         reason=judgement.reason,
@@ -255,7 +275,6 @@ def outcome_of(judgement: Judgement, context: ScenarioContext) -> Outcome:
         failovers=tuple(failover_durations(judgement)),
         redundancy=redundancy_duration(judgement),
         seconds=float(judgement.figures.get("seconds", 0.0)),
-        violations=violations_of(judgement, events, topology) if violated and topology else (),
         harness_error="; ".join(
             f"{result.check}: {result.reason}" for result in results if result.verdict is Verdict.BROKEN
         ),

@@ -1,4 +1,4 @@
-"""The coverage of all chaos campaigns so far.
+"""The coverage and the findings of all chaos campaigns so far.
 
 Coverage is how often each fault was injected in each cluster state, and on a node of which role. It is stored in the
 SQLite file that holds the measurements of all runs. In the tables, ``trace`` is an episode's sequence of cluster
@@ -10,9 +10,13 @@ from __future__ import annotations
 import sqlite3
 from collections import Counter
 from collections.abc import Iterator
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
+from dataclasses import dataclass
 from pathlib import Path
 
+from pydantic import TypeAdapter, ValidationError
+
+from fenceline.chaos.findings.finding import Finding
 from fenceline.chaos.outcome import Outcome
 from fenceline.chaos.schedule import Schedule
 from fenceline.report import history
@@ -26,7 +30,27 @@ CREATE TABLE IF NOT EXISTS chaos_injection (
     episode INTEGER NOT NULL REFERENCES chaos_episode(id) ON DELETE CASCADE,
     state TEXT NOT NULL, fault TEXT NOT NULL, role TEXT NOT NULL, beside TEXT NOT NULL);
 CREATE INDEX IF NOT EXISTS chaos_injection_what ON chaos_injection (state, fault, role);
+CREATE TABLE IF NOT EXISTS chaos_finding (id TEXT PRIMARY KEY, record TEXT NOT NULL);
 """
+
+
+@dataclass(frozen=True)
+class KnownFinding:
+    """A ``finding`` of an earlier campaign. The times are ISO times.
+
+    Attributes:
+        reproducer: A schedule that has shown it with every seed, if one is known and it has not been fixed since.
+        fixed: When its reproducer was last found to pass, or "" if never.
+    """
+
+    finding: Finding
+    first_seen: str
+    last_seen: str
+    reproducer: Schedule | None = None
+    fixed: str = ""
+
+
+_KNOWN_FINDING = TypeAdapter(KnownFinding)
 
 
 class ChaosHistory:
@@ -56,6 +80,19 @@ class ChaosHistory:
                 "INSERT INTO chaos_injection VALUES (?, ?, ?, ?, ?)",
                 [(inserted.lastrowid, *injection) for injection in outcome.hits],
             )
+
+    def findings(self) -> dict[str, KnownFinding]:
+        """Return the findings so far by their ids, without those that this version cannot read."""
+        known = {}
+        for finding_id, record in self._db.execute("SELECT id, record FROM chaos_finding"):
+            with suppress(ValidationError):
+                known[finding_id] = _KNOWN_FINDING.validate_json(record)
+        return known
+
+    def record_finding(self, known: KnownFinding) -> None:
+        """Add or replace the record of a finding."""
+        record = _KNOWN_FINDING.dump_json(known, by_alias=True, exclude_defaults=True).decode()
+        self._db.execute("INSERT OR REPLACE INTO chaos_finding VALUES (?, ?)", (known.finding.id, record))
 
     def coverage_counts(self, topology: str | None = None) -> Counter[tuple[str, str, str]]:
         """Return how often each (state, fault, role) occurred, on ``topology`` or on any."""

@@ -7,9 +7,11 @@ from contextlib import closing, contextmanager
 from pathlib import Path
 
 from fenceline.chaos.episode import EpisodeRunner
+from fenceline.core.errors import HostError
 from fenceline.core.progress import Progress
 from fenceline.core.project import Project
 from fenceline.faults.requirements import local_environment, unmet_requirements
+from fenceline.machines.drivers import driver_names
 from fenceline.provision.cluster import ClusterOptions
 from fenceline.scenario.pool import ClusterPool
 
@@ -34,7 +36,12 @@ def episode_runner(
         log_progress: Receives each line of progress.
         is_soak: See ``ClusterPool``.
         time_scale: See ``ClusterOptions``.
+
+    Raises:
+        HostError: If there is no such driver.
     """
+    if driver not in driver_names():
+        raise HostError(f"no driver {driver!r}: give --driver with one of {', '.join(driver_names())}")
     host = local_environment(driver, uri)
 
     def unsupported_reason(fault: str) -> str | None:

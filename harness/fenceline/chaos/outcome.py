@@ -8,8 +8,8 @@ from pathlib import Path
 
 from pydantic import TypeAdapter, ValidationError
 
-from fenceline.chaos.findings.finding import Violation
-from fenceline.core.terminal import printable
+from fenceline.chaos.findings.finding import Finding, Violation
+from fenceline.core.terminal import one_line, printable
 from fenceline.model.verdict import Verdict
 from fenceline.report.stats import Duration
 
@@ -17,7 +17,7 @@ from fenceline.report.stats import Duration
 _MAX_JSON_BYTES = 2**20
 _MAX_SECONDS = 1e9
 _MAX_FAILOVERS = 10_000
-_MAX_VIOLATIONS = 1000
+_MAX_FINDINGS = 1000
 
 
 @dataclass(frozen=True)
@@ -34,7 +34,7 @@ class Outcome:
         failovers: The downtime of each incident.
         redundancy: The time until redundancy was restored, if it was lost.
         seconds: The episode's duration, including the cluster's start.
-        violations: The kinds and suspected faults of the violated invariants.
+        findings: The incidents in which invariants were violated.
         harness_error: Why the harness or its host failed, in an episode that is FAIL all the same.
         full_folder: The episode's folder on the worker's host, if a write to it found no space.
     """
@@ -49,19 +49,19 @@ class Outcome:
     failovers: tuple[Duration, ...] = ()
     redundancy: Duration | None = None
     seconds: float = 0.0
-    violations: tuple[Violation, ...] = ()
+    findings: tuple[Finding, ...] = ()
     harness_error: str = ""
     full_folder: str = ""
 
     @property
-    def all_violations(self) -> tuple[Violation, ...]:
-        """The ``violations``, and one without a kind for each violated invariant that they leave out.
+    def all_findings(self) -> tuple[Finding, ...]:
+        """The ``findings``, and one without a cause for the violated invariants that they leave out.
 
-        A failed episode has at least one. A baseline never accepts a violation without a kind.
+        A failed episode has at least one. A baseline never accepts a finding without a cause.
         """
-        described = {violation.invariant for violation in self.violations}
         names = self.violated or (("unknown invariant",) if self.failed else ())
-        return *self.violations, *(Violation(name) for name in names if name not in described)
+        others = tuple(Violation(name) for name in names if not any(each.violates(name) for each in self.findings))
+        return (*self.findings, Finding(others, explanation=(one_line(self.reason),))) if others else self.findings
 
     @property
     def is_broken(self) -> bool:
@@ -117,11 +117,10 @@ def checked_outcome(text: str, episode_folder: Path) -> Outcome:
     names = (*outcome.violated, *outcome.trace, *(name for injection in outcome.hits for name in injection))
     if not all(abs(time_s) <= _MAX_SECONDS for time_s in times_s) or not all(map(str.isprintable, names)):
         return malformed
-    if outcome.failed != bool(outcome.violated) or any(
-        item.invariant not in outcome.violated for item in outcome.violations
-    ):
+    described = {violation.invariant for finding in outcome.findings for violation in finding.violations}
+    if outcome.failed != bool(outcome.violated) or not described <= set(outcome.violated):
         return malformed
-    if len(outcome.failovers) > _MAX_FAILOVERS or len(outcome.all_violations) > _MAX_VIOLATIONS:
+    if len(outcome.failovers) > _MAX_FAILOVERS or len(outcome.findings) > _MAX_FINDINGS:
         return malformed
     run_folders = (
         path for path in episode_folder.glob("*") if path.name == Path(outcome.folder).name and path.is_dir()

@@ -8,6 +8,7 @@
     length: 60s
     seed: 7
     clusters: 2
+    triage: 0.25
     disk: 10G
     confirm: {uml: 2}
 """
@@ -58,14 +59,15 @@ class CampaignPlan(Protocol):
 class Plan(Strict):
     """The plan of a campaign.
 
-    The topologies get equal time, in turns of ``block`` episodes, which start from the same formed cluster. A profile
-    says which faults are generated, and ``profiles`` gives each a weight. The profiles and seeds of each topology's
-    episodes follow from ``seed``.
+    After one episode each, the topologies get equal time, in turns of ``block`` episodes, which start from the same
+    formed cluster. A profile says which faults are generated, and ``profiles`` gives each a weight. The profiles and
+    seeds of each topology's episodes follow from ``seed``.
     """
 
     topologies: tuple[str, ...] = Field(min_length=1)
     profiles: dict[str, float] = Field(default_factory=lambda: {"everything": 1.0}, min_length=1)
-    time: Duration = Field(8 * 3600.0, gt=0, description="no episode starts after this time")
+    time: Duration = Field(8 * 3600.0, gt=0, description="of the episodes and the triage together")
+    triage: float = Field(0.25, ge=0, lt=1, description="the share of the time that is kept for triage")
     length: Duration = Field(60.0, gt=0, le=3600, description="of one episode")
     seed: int = Field(0, ge=0)
     clusters: int = Field(1, ge=1, le=64, description="how many clusters run in parallel")
@@ -73,7 +75,7 @@ class Plan(Strict):
     block: int = Field(RUNS_PER_BOOT, ge=1)
     driver: str = drivers.AUTO
     confirm: dict[str, int] = Field(
-        default_factory=dict, description="how often each kind of failure is run again at the end, by driver"
+        default_factory=dict, description="how often the minimal schedule of each finding is run at the end, by driver"
     )
     disk: Size = Field(10 * 2**30, description="the limit for run folders, in bytes")
     hang_timeout: Duration = Field(
@@ -105,7 +107,8 @@ class Plan(Strict):
     @property
     def key(self) -> str:
         """A hash that detects a resumption with a different plan."""
-        content = self.model_dump(mode="json", exclude={"time", "clusters", "disk", "hang_timeout", "confirm"})
+        adjustable = {"time", "triage", "clusters", "disk", "hang_timeout", "confirm"}
+        content = self.model_dump(mode="json", exclude=adjustable)
         return hashlib.sha256(to_json(content)).hexdigest()[:12]
 
     def episode_settings(self, topology: str, index: int) -> tuple[str, int]:

@@ -1,4 +1,4 @@
-"""Shrinks a failing chaos schedule to the smallest one that still violates the same invariant.
+"""Shrinks a failing chaos schedule to the smallest one that still does the same harm for the same cause.
 
 The schedule is first repeated, to measure its failure rate. Then actions are removed (delta debugging), parameters are
 simplified, and times are made earlier or anchored to a moment of the failover, such as "fencing starts". A change is
@@ -8,19 +8,20 @@ kept only if the failure rate is not significantly lower.
 from __future__ import annotations
 
 import math
+from collections import Counter
 from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass, field
 
+from fenceline.chaos.experiment import ALPHA, OutOfTime, Rate, seeded
+from fenceline.chaos.findings.finding import Finding
 from fenceline.chaos.outcome import Outcome
 from fenceline.chaos.schedule import Action, Schedule, ScheduleError
 from fenceline.core.errors import FencelineError
 from fenceline.faults import FAULTS
 from fenceline.faults.parameters import default_of, types_of
 from fenceline.model.verdict import Verdict
-from fenceline.report.stats import fisher_p_lower, share_interval
+from fenceline.report.stats import share_interval
 
-#: The significance level for "the failure rate is lower".
-_ALPHA = 0.05
 #: The maximum number of runs for one candidate.
 _MAX_RUNS = 12
 #: A candidate is given up after this many runs that neither passed nor failed.
@@ -43,25 +44,6 @@ class NotReproducedError(FencelineError):
 
 
 @dataclass(frozen=True)
-class Rate:
-    """The invariant was violated in ``failures`` of ``runs``."""
-
-    failures: int
-    runs: int
-
-    def __str__(self) -> str:
-        low, high = share_interval(self.failures, self.runs)
-        return f"{self.failures} of {self.runs} ({100 * low:.0f} to {100 * high:.0f} %)"
-
-    def is_lower(self, other: Rate) -> bool:
-        """Return whether this rate is significantly lower than ``other``."""
-        return fisher_p_lower(self.failures, self.runs, other.failures, other.runs) < _ALPHA
-
-    def __add__(self, other: Rate) -> Rate:
-        return Rate(self.failures + other.failures, self.runs + other.runs)
-
-
-@dataclass(frozen=True)
 class Attempt:
     """One change that was tried, with its failure rate and the number of actions that it leaves."""
 
@@ -76,25 +58,24 @@ class ShrinkResult:
     """The result of shrinking.
 
     Attributes:
-        schedule: The smallest schedule found.
+        schedule: The smallest schedule found, with a seed with which it failed.
+        finding: What it showed.
         before: The failure rate of the original schedule.
         after: The failure rate of ``schedule``.
         last_failure: The outcome of the latest failing run of a schedule that was kept.
+        is_minimal: Whether each of its actions was found to be needed.
         timed_out: Whether the time limit ended the search.
     """
 
     schedule: Schedule
-    invariant: str
+    finding: Finding
     before: Rate
     after: Rate
     attempts: list[Attempt] = field(default_factory=list)
     last_failure: Outcome | None = None
     runs: int = 0
+    is_minimal: bool = False
     timed_out: bool = False
-
-
-class OutOfTime(Exception):
-    """The time limit was reached."""
 
 
 class Shrinker:
@@ -105,7 +86,8 @@ class Shrinker:
         remaining_s: Returns the time that is left.
         log_progress: Receives each line of progress.
         moments: Finds moments to anchor actions to. Without it, times stay absolute.
-        times: How often the original and the final schedule are repeated.
+        times: How often the original and the final schedule are repeated, each time with another seed.
+        is_quick: Only remove actions and the idle time before the first.
     """
 
     def __init__(
@@ -115,54 +97,56 @@ class Shrinker:
         log_progress: Callable[[str], None] = lambda line: None,
         moments: Moments | None = None,
         times: int = 5,
+        is_quick: bool = False,
     ) -> None:
         self._run_schedule = run_schedule
         self._remaining_s = remaining_s
         self._log_progress = log_progress
         self._moments = moments
-        self._times = times
+        self._times, self._is_quick = times, is_quick
+        self._attempts = Counter[str]()
         self._rates: dict[str, Rate] = {}
         self._result: ShrinkResult | None = None
-        self.invariant = ""
-        self._runs = 0
-        self._last_failure: Outcome | None = None
+        self._select: Callable[[Finding], bool] = lambda finding: True
+        self._original: Finding | None = None
+        #: The last failing run of each schedule, by its key.
+        self._failures: dict[str, tuple[Schedule, Outcome, Finding]] = {}
 
-    def shrink(self, schedule: Schedule, invariant: str | None = None) -> ShrinkResult:
-        """Return the smallest schedule found that violates ``invariant``. The default is the first one that fails.
+    def shrink(self, schedule: Schedule, select: Callable[[Finding], bool] = lambda finding: True) -> ShrinkResult:
+        """Return the smallest schedule found that repeats the first finding of ``schedule`` for which ``select`` holds.
 
         Raises:
             NotReproducedError: If the schedule did not fail again.
+            OutOfTime: If there was no time for its first run.
         """
-        self.invariant = invariant or ""
+        self._select = select
         before = self.repeat(schedule)
-        if not before.failures:
+        if self._original is None:
             raise NotReproducedError(
-                f"{invariant or 'an invariant'} was violated in none of {before.runs} runs (the rate is below "
+                f"that failure occurred in none of {before.runs} runs (the rate is below "
                 f"{100 * share_interval(0, before.runs)[1]:.0f} %), so there is nothing to shrink; try more runs "
                 "with --times"
             )
-        self._log_progress(f"{self.invariant} is violated in {before} runs")
-        result = self._result = ShrinkResult(schedule, self.invariant, before, before, last_failure=self._last_failure)
+        self._log_progress(f"{self._original.violations[0].invariant} is violated in {before} runs")
+        result = self._result = ShrinkResult(schedule, self._original, before, before)
         accepted = [schedule]
+        changes = [self._remove_actions, self._start_earlier]
+        changes += [] if self._is_quick else [self._simplify_parameters, self._shorten_gaps, self._anchor_actions]
         try:
             while True:
-                for change in (
-                    self._remove_actions,
-                    self._simplify_parameters,
-                    self._move_earlier,
-                    self._anchor_actions,
-                ):
+                for change in changes:
                     for smaller in change(result):
                         result.schedule = smaller
-                        result.last_failure = self._last_failure
                         accepted.append(smaller)
+                    result.is_minimal = True
                 if self._is_confirmed(result, accepted):
                     break
         except OutOfTime:
             result.timed_out = True
             result.after = self._rates.get(result.schedule.key, before)
             self._log_progress("time limit reached: keeping the smallest schedule so far")
-        result.runs = self._runs
+        result.schedule, result.last_failure, result.finding = self._failures[result.schedule.key]
+        result.runs = self._attempts.total()
         return result
 
     def repeat(self, schedule: Schedule) -> Rate:
@@ -173,7 +157,7 @@ class Shrinker:
             try:
                 has_failed = self._run_once(schedule)
             except OutOfTime:
-                if rate.runs:
+                if rate.failures and self._result is None:
                     break
                 raise
             undecided = undecided + 1 if has_failed is None else 0
@@ -183,21 +167,22 @@ class Shrinker:
     # Testing one candidate.
 
     def _run_once(self, schedule: Schedule) -> bool | None:
-        """Run ``schedule`` once. Return whether the invariant was violated, or None if the run decides nothing."""
+        """Run ``schedule`` once. Return whether the finding recurred, or None if the run decides nothing."""
         if self._remaining_s() <= 0:
             raise OutOfTime
+        trial = seeded(schedule, self._attempts[schedule.key])
         try:
-            outcome = self._run_schedule(schedule)
+            outcome = self._run_schedule(trial)
         except ScheduleError:  # a simpler form of an action need not fit the topology
             if self._result is None:
                 raise
             return None
-        self._runs += 1
-        if outcome.verdict is Verdict.FAIL and not self.invariant:
-            self.invariant = outcome.violated[0] if outcome.violated else ""
-        if outcome.verdict is Verdict.FAIL and self.invariant in outcome.violated:
-            self._last_failure = outcome
-            return True
+        self._attempts[schedule.key] += 1
+        for finding in filter(self._select, outcome.all_findings):
+            self._original = self._original or finding
+            if finding.repeats(self._original):
+                self._failures[schedule.key] = trial, outcome, finding
+                return True
         return False if outcome.verdict in (Verdict.PASS, Verdict.FAIL) else None
 
     def _count(self, schedule: Schedule, has_failed: bool | None) -> Rate:
@@ -218,7 +203,7 @@ class Shrinker:
         max_runs = (
             1
             if failure_share == 1
-            else min(_MAX_RUNS, math.ceil(math.log(_ALPHA) / math.log(1 - min(failure_share, 0.95))))
+            else min(_MAX_RUNS, math.ceil(math.log(ALPHA) / math.log(1 - min(failure_share, 0.95))))
         )
         rate, undecided = self._rates.get(schedule.key, Rate(0, 0)), 0
         while not rate.failures and rate.runs < max_runs and undecided < _MAX_UNDECIDED:
@@ -233,7 +218,11 @@ class Shrinker:
     # Fewer actions.
 
     def _remove_actions(self, result: ShrinkResult) -> Iterator[Schedule]:
-        """Delta debugging (Zeller's ddmin) over the actions."""
+        """Delta debugging (Zeller's ddmin) over the actions. The suspected faults alone are tried first."""
+        suspects = {fault.partition(" ")[0] for fault in result.finding.faults}
+        smaller = result.schedule.with_actions([each for each in result.schedule.actions if each.fault in suspects])
+        if 0 < len(smaller.actions) < len(result.schedule.actions) and self._still_fails(smaller, "only the suspects"):
+            yield smaller
         actions, parts = list(result.schedule.actions), 2
         while len(actions) >= 2:
             size = math.ceil(len(actions) / parts)
@@ -278,11 +267,13 @@ class Shrinker:
 
     # Earlier or anchored actions.
 
-    def _move_earlier(self, result: ShrinkResult) -> Iterator[Schedule]:
-        """Move the first action as early as possible. Then halve each gap for as long as the schedule still fails."""
+    def _start_earlier(self, result: ShrinkResult) -> Iterator[Schedule]:
         smaller = _moved(result.schedule, 0, _EARLIEST_S)
         if smaller is not None and self._still_fails(smaller, "all earlier"):
             yield smaller
+
+    def _shorten_gaps(self, result: ShrinkResult) -> Iterator[Schedule]:
+        """Halve each gap between two actions for as long as the schedule still fails."""
         for number in range(1, len(result.schedule.actions)):
             while True:
                 gap_s, at_s = _gap_s(result.schedule, number), result.schedule.actions[number].at
@@ -297,12 +288,12 @@ class Shrinker:
                 yield smaller
 
     def _anchor_actions(self, result: ShrinkResult) -> Iterator[Schedule]:
-        if self._moments is None or result.last_failure is None:
+        if self._moments is None:
             return
         for number, action in enumerate(result.schedule.actions):
             if action.at is None or not number:
                 continue  # Before the first action there is no moment to wait for.
-            for text, delay_s in self._moments(result.last_failure, number)[:2]:
+            for text, delay_s in self._moments(self._failures[result.schedule.key][1], number)[:2]:
                 anchored = action.model_copy(update={"at": None, "after": text, "delay": round(delay_s, 2)})
                 actions = list(result.schedule.actions)
                 actions[number] = anchored

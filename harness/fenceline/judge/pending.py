@@ -37,6 +37,7 @@ from fenceline.model.event import (
     AgentStart,
     Cleanup,
     DrbdDisk,
+    EpisodeBegin,
     Event,
     HostWait,
     Paused,
@@ -446,10 +447,14 @@ def _open_incidents(history: History, name: str) -> list[Incident]:
 
 
 def _open_outages(history: History) -> Iterator[PendingItem]:
-    """Yield the ongoing incidents that are not exempt, each until its budget is certainly used up."""
+    """Yield the ongoing incidents that are not exempt, each until its budget is certainly used up.
+
+    Chaos waits for twice the budget, so that a baseline can tell a late return from none.
+    """
+    budgets = 2 if history.of(EpisodeBegin) else 1
 
     def item(incident: Incident, counted: CountedDowntime, whom: str = "", earliest_ns: int = 0) -> PendingItem:
-        left_s = budget_s(history, incident) + counted.undecided_s - counted.seconds
+        left_s = budgets * budget_s(history, incident) + counted.undecided_s - counted.seconds
         due_ns = max(history.end_ns + to_ns(left_s / incident.outages[-1].failed_share), earliest_ns)
         due_ns += to_ns(counted.error_s / incident.outages[-1].failed_share) + _BUDGET_MARGIN_NS
         name = incident.service

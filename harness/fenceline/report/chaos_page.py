@@ -1,12 +1,11 @@
-"""The self-contained HTML page of a chaos campaign, with the findings first.
+"""The self-contained HTML page of a chaos campaign, with the causes first.
 
-A campaign is a series of episodes: runs with randomly generated faults. A finding is one kind of incident, which
-several episodes may share.
+A campaign is a series of episodes: runs with randomly generated faults. Several episodes may share a cause.
 """
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from pathlib import Path
 
@@ -19,7 +18,7 @@ from fenceline.report.untrusted import safe_svg
 class EpisodeRow:
     """One episode on the page.
 
-    ``status`` is "passed", "failed", "broken" or "skipped", as in the campaign's JUnit file. ``states`` is the sequence
+    ``status`` is "passed", "broken" or "skipped", as in the campaign's JUnit file. ``states`` is the sequence
     of states that the cluster went through, ``href`` the run relative to the page, and ``picture`` the timeline
     as SVG.
     """
@@ -38,27 +37,17 @@ class EpisodeRow:
 
 @dataclass(frozen=True)
 class FindingRow:
-    """One finding on the page.
-
-    ``state`` is "new", "expired" or "accepted". ``count`` is the number of its episodes, and ``reruns`` says how often
-    reruns reproduced it. ``entry`` describes its entry in the baseline, and ``command`` adds one. Both may be empty.
-    """
+    """One cause on one topology. ``state`` is "failed", "open" or "accepted", and ``details`` has texts by label."""
 
     state: str
-    id: str
-    topology: str
-    violations: Sequence[str]
-    faults: str
-    count: int
+    title: str
+    details: Mapping[str, str]
     href: str
-    reruns: str
-    entry: str
-    command: str
 
 
 def chaos_page(
     name: str,
-    findings: Sequence[FindingRow],
+    causes: Mapping[str, Sequence[FindingRow]],
     episodes: Sequence[EpisodeRow],
     coverage: str,
     coverage_text: str,
@@ -74,7 +63,7 @@ def chaos_page(
     return render(
         "chaos.html.j2",
         name=name,
-        findings=findings,
+        causes=causes,
         episodes=episodes,
         coverage=coverage,
         notes=notes,

@@ -17,6 +17,7 @@ from fenceline.machines.protocol import ForksMachines
 from fenceline.model.event import AWAITED, Event, FaultBegin, FaultUnconfirmed, Ready, Recovery, events_of
 from fenceline.model.load import load_with_overrides, stable_name
 from fenceline.model.topology import Topology
+from fenceline.model.variation import varied_changes
 from fenceline.model.verdict import Judgement
 from fenceline.provision.on_demand import provisioned
 from fenceline.scenario.anchors import Anchors
@@ -42,7 +43,7 @@ class ScenarioContext:
     """A running scenario. Steps get it from the fixture ``fenceline_context``.
 
     ``topologies`` are the project's topology folders. ``release`` is the guests' Debian release, unless the topology
-    sets one.
+    sets one. ``settings`` are a variation of the topology (see ``fenceline.model.variation``).
 
     Attributes:
         steps: Records the steps.
@@ -52,11 +53,16 @@ class ScenarioContext:
     """
 
     def __init__(
-        self, run: Run, pool: ClusterPool, topologies: Sequence[Path] = (), release: str | None = None
+        self,
+        run: Run,
+        pool: ClusterPool,
+        topologies: Sequence[Path] = (),
+        release: str | None = None,
+        settings: Sequence[str] = (),
     ) -> None:
         self.run = run
         self.pool = pool
-        self._topologies, self._release = topologies, release
+        self._topologies, self._release, self._settings = topologies, release, settings
         self._cluster: Cluster | None = None
         self._roles: dict[str, str] = {}
         self._service = ""
@@ -83,6 +89,7 @@ class ScenarioContext:
         """
         if self._cluster is not None:  # a new cluster would start a new log, and hide what has happened so far
             raise FaultError(SECOND_TOPOLOGY)
+        changes = varied_changes(name, self._topologies, changes, self._settings)
         topology = provisioned(
             lambda: load_with_overrides(name, self._topologies, changes, "the scenario", self._release),
             self.pool.progress.notice,

@@ -112,6 +112,12 @@ _OPTIONS: dict[str, dict[str, Any]] = {
         "metavar": "PATH",
         "help": "install this .deb file, or a folder of them, in all guests; may be repeated",
     },
+    "set": {
+        "action": "append",
+        "default": [],
+        "metavar": "PATH=VALUE",
+        "help": "change a setting of every scenario's topology, such as stack.token=5s; may be repeated",
+    },
     "release": {
         "choices": get_args(Release),
         "metavar": "RELEASE",
@@ -139,7 +145,7 @@ _OPTIONS: dict[str, dict[str, Any]] = {
     },
 }
 #: Other plugins are likely to use these.
-_HAVE_NO_SHORT_NAME = ("all", "shard", "seed", "boot-seed", "exclude", "point", "gate", "certificates")
+_HAVE_NO_SHORT_NAME = ("all", "shard", "seed", "boot-seed", "exclude", "point", "gate", "certificates", "set")
 
 
 def add_options(parser: pytest.Parser) -> None:

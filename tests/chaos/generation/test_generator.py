@@ -22,6 +22,7 @@ from fenceline.faults import FAULTS, make_fault
 from fenceline.model.impact import Impact
 from fenceline.model.load import known_topologies, load_topology, load_with_overrides
 from fenceline.model.survivability import exemption_reason
+from fenceline.model.topology_fields import Limit
 from fenceline.scenario.anchors import anchor_predicate
 
 TOPOLOGIES = [path.stem for path in known_topologies()]
@@ -337,3 +338,22 @@ def test_episodes_use_both_hardware_profiles_unless_the_topology_states_one(chan
     ]
     assert set().union(*hardware) == expected
     assert all(len(each) == 1 for each in hardware), "episodes with one boot seed share a template"
+
+
+def test_the_limits_of_a_topology_are_left_out():
+    def faults_of(topology) -> set[str]:
+        generator = ScheduleGenerator(topology, load_profile("everything"))
+        actions = [action for seed in range(60) for action in generator.generate(seed, 120).actions]
+        on_heartbeats = [each for each in actions if "heartbeat" in str(each.parameters.get("networks"))]
+        on_members = [each for each in actions if each.parameters.get("node") != "nfs-01" and each.fault != "partition"]
+        return {each.fault for each in (*on_heartbeats, *on_members)}
+
+    limited = load_topology("web-nfs-heartbeat")
+    unlimited = faults_of(limited.model_copy(update={"limits": ()}))
+    assert {"partition", "hang", "service-kill"} <= unlimited - faults_of(limited) and "power-off" in faults_of(limited)
+
+
+def test_a_limit_with_an_unknown_fault_is_refused():
+    topology = load_topology("web-iscsi").model_copy(update={"limits": (Limit(reason="no", faults=("hnag",)),)})
+    with pytest.raises(FaultError, match="limits of the topology web-iscsi: .*hnag"):
+        ScheduleGenerator(topology, load_profile("everything"))

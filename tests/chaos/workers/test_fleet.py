@@ -15,21 +15,16 @@ import pytest
 
 from fenceline.chaos.campaign import Campaign
 from fenceline.chaos.campaign_store import CampaignStore
-from fenceline.chaos.episode import EpisodeRunner
 from fenceline.chaos.generation.generator import ScheduleGenerator
 from fenceline.chaos.plan import Plan
 from fenceline.chaos.profile import load_profile
-from fenceline.chaos.schedule import parse_schedule
 from fenceline.chaos.workers.archive import packed, unpack
 from fenceline.chaos.workers.pool import Job
 from fenceline.core.errors import HostError
-from fenceline.core.progress import Progress
 from fenceline.journal.journal import open_entries
 from fenceline.machines.reaper import reap
 from fenceline.model.load import load_topology
 from fenceline.model.verdict import Verdict
-from fenceline.provision.cluster import ClusterOptions
-from fenceline.scenario.pool import ClusterPool
 from tests.clocks import WAIT_TIMEOUT_S
 from tests.fakecluster import ROOT
 
@@ -223,8 +218,9 @@ def test_worker_identities_are_compared(identity, reason):
     assert CLUSTER_RESOURCE
 
 
-@pytest.mark.xfail(strict=True, raises=AssertionError, reason="a worker resolves `auto` itself, and ignores the plan")
-def test_a_worker_without_a_driver_of_its_own_uses_that_of_the_plan(tmp_path):
-    runner = EpisodeRunner(ClusterPool(ClusterOptions("auto"), Progress()), tmp_path)
-    schedule = parse_schedule({"topology": "web-iscsi", "driver": "virtual"}, "the test")
-    assert runner._info(schedule, "the test").driver == "virtual"
+def test_a_worker_uses_the_driver_of_the_plan(tmp_path):
+    """Only its own driver is named in the worker's command. The unknown one of the schedule must reach the runner."""
+    job = {"number": 0, "schedule": "{topology: web-iscsi, driver: other}", "folder": str(tmp_path), "origin": "a test"}
+    command = [sys.executable, "-m", "fenceline.chaos.workers.process", "virtual", str(tmp_path / "history.sqlite")]
+    done = subprocess.run(command, input=json.dumps(job), capture_output=True, text=True, timeout=120, check=True)
+    assert "BROKEN" in done.stdout and "no driver 'other'" in done.stdout

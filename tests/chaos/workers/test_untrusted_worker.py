@@ -65,8 +65,9 @@ def outcome(**changes: object) -> str:
 
 
 def failure(count: int = 1, verdict: str = "FAIL", **changes: object) -> str:
-    violation = {"invariant": "single mount", "kind": "twice", "suspects": ["hang node=active"]} | changes
-    return outcome(verdict=verdict, violated=["single mount"], violations=[violation] * count)
+    violation = {"invariant": changes.pop("invariant", "single mount"), "kind": changes.pop("kind", "twice")}
+    finding = {"violations": [violation], "faults": ["hang node=active"]} | changes
+    return outcome(verdict=verdict, violated=["single mount"], findings=[finding] * count)
 
 
 BAD_ARCHIVES = {
@@ -134,12 +135,12 @@ def test_only_data_comes_back(tmp_path):
         outcome(trace=["\x1b[2J"]),
         outcome(reason="\ud800"),
         failure(verdict="PASS"),
-        outcome(violations=[{"invariant": "single mount"}]),
+        outcome(findings=[{"violations": [{"invariant": "single mount"}]}]),
         failure(invariant="durability"),
         failure(kind="a\n- reason: b"),
-        failure(suspects="hang"),
-        failure(suspects=["hang + stun"]),
-        failure(suspects=["hang node=\x1b[2J"]),
+        failure(faults="hang"),
+        failure(violations=[]),
+        failure(faults=["hang node=\x1b[2J"]),
         failure(count=1001),
     ],
     ids=range(20),
@@ -149,7 +150,7 @@ def test_a_malformed_outcome_is_broken(text, tmp_path):
 
 
 def test_a_well_formed_failure_is_kept(tmp_path):
-    assert checked_outcome(failure(), tmp_path).violations[0].suspects == ("hang node=active",)
+    assert checked_outcome(failure(), tmp_path).findings[0].faults == ("hang node=active",)
 
 
 @pytest.mark.parametrize("folder", ["/etc", "..", "/there/..", "\0", "x" * 5000], ids=range(5))

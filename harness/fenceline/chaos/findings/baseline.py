@@ -1,29 +1,29 @@
-"""The baseline: a YAML file that lists accepted findings. See docs/reference/chaos-files.md."""
+"""The baseline: a YAML file that lists accepted causes, each with a bound on its harm.
+
+See docs/reference/chaos-files.md.
+"""
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Sequence
+from collections.abc import Iterable, Sequence, Set
 from dataclasses import dataclass
 from datetime import date
-from itertools import starmap
 from pathlib import Path
 from typing import Annotated, Any
 
 import yaml
-from pydantic import AfterValidator, BeforeValidator, Field, ValidationError
+from pydantic import AfterValidator, BeforeValidator, Field, ValidationError, model_validator
 
-from fenceline.chaos.findings.finding import LATER, NO_FAULT, Finding, Violation, fault_name
+from fenceline.chaos.findings.finding import Finding, Violation
 from fenceline.core.errors import FencelineError
 from fenceline.core.paths import plain_file, replace_file
-from fenceline.faults import FAULTS
 from fenceline.judge.registry import INVARIANTS
 from fenceline.model.documents import errors_text, parse_yaml, regular_file
 from fenceline.model.strict import SingleLine, Strict, single_line
+from fenceline.model.units import Duration
 
 #: The default baseline, in the project's folder.
 BASELINE_FILE = "baseline.yaml"
-#: Stands for every kind of violation of an invariant, or every value of a fault's parameter.
-ANY = "any"
 
 
 class BaselineError(FencelineError):
@@ -44,79 +44,40 @@ def _checked_invariant(name: str) -> str:
     return name
 
 
-def _suspects_of(cause: str) -> frozenset[str]:
-    return frozenset(() if cause == NO_FAULT else cause.split(" + "))
-
-
-def _checked_cause(cause: str) -> str:
-    for name in map(fault_name, sorted(_suspects_of(cause))):
-        if name not in FAULTS:
-            raise ValueError(f"no fault {name!r}: see `fenceline fault list`")
-    return cause
-
-
 def _parse_date(value: object) -> object:
     return date.fromisoformat(value) if isinstance(value, str) else value
 
 
-class Pattern(Strict):
-    """The fields of an accepted ``Violation``. A field that is None matches every value."""
-
-    kind: Annotated[SingleLine, Field(min_length=1)]
-    service: SingleLine | None = None
-    nodes: tuple[SingleLine, ...] | None = None
-    after_safety_violation: bool | None = None
-
-    def matches(self, violation: Violation) -> bool:
-        """Return whether ``violation`` has these fields. One of an unknown kind never does."""
-        fields = self.model_dump(exclude={"kind"} if self.kind == ANY else None, exclude_none=True)
-        return bool(violation.kind) and all(getattr(violation, name) == value for name, value in fields.items())
-
-
-def _expand_kind(value: object) -> object:
-    return {"kind": value} if isinstance(value, str) else value
-
-
-_Texts = Annotated[tuple[Annotated[SingleLine, Field(min_length=1)], ...], Field(min_length=1)]
-_Patterns = Annotated[tuple[Annotated[Pattern, BeforeValidator(_expand_kind)], ...], Field(min_length=1)]
+_Text = Annotated[SingleLine, Field(min_length=1)]
+_Bounds = Annotated[dict[_Text, Duration], Field(min_length=1)]
 
 
 class Entry(Strict):
-    """Accepts each of its ``violations`` (by invariant), from each of its ``causes``, on each of its topologies.
+    """Accepts the ``cause`` (a ``Finding.key``) on each of its ``topologies``, until the day ``until`` is over.
 
-    A cause is one or more suspects (see ``Violation``) joined by " + ". ``until`` is the entry's last day.
+    ``harm`` is {invariant: {kind of violation: the most seconds that one may last}}.
     """
 
     reason: Annotated[str, AfterValidator(_checked_reason)]
     until: Annotated[date, Field(strict=True), BeforeValidator(_parse_date)] | None = None
-    topologies: _Texts
-    causes: tuple[Annotated[str, AfterValidator(_checked_cause)], ...] = Field(min_length=1)
-    violations: dict[Annotated[str, AfterValidator(_checked_invariant)], _Patterns] = Field(min_length=1)
+    topologies: tuple[_Text, ...] = Field(min_length=1)
+    cause: _Text
+    harm: dict[Annotated[str, AfterValidator(_checked_invariant)], _Bounds] = Field(min_length=1)
 
-    def matches(self, topology: str, violation: Violation) -> bool:
-        """Return whether the entry describes ``violation`` on ``topology``, whether or not it has expired."""
-        return (
-            topology in self.topologies
-            and any(pattern.matches(violation) for pattern in self.violations.get(violation.invariant, ()))
-            and any(_explains(_suspects_of(cause), frozenset(violation.suspects)) for cause in self.causes)
-        )
+    @model_validator(mode="before")
+    @classmethod
+    def _refuse_faults(cls, raw: object) -> object:
+        if isinstance(raw, dict) and "causes" in raw:
+            raise ValueError("this entry names faults, as in version 1: remove it, and accept the finding again")
+        return raw
 
+    def has_cause(self, finding: Finding) -> bool:
+        """Return whether the entry is about ``finding``, whatever its harm."""
+        return finding.topology in self.topologies and finding.key == self.cause
 
-def _explains(cause: frozenset[str], suspects: frozenset[str]) -> bool:
-    """Return whether ``cause`` is among ``suspects``, and includes one of those that can have started the violation."""
-    if not suspects:
-        return not cause
-    initial = {suspect for suspect in suspects if not suspect.startswith(LATER)} or suspects
-    named = [{suspect for suspect in suspects if _is_named_by(suspect, pattern)} for pattern in cause]
-    return all(named) and any(initial & matches for matches in named)
-
-
-def _is_named_by(suspect: str, pattern: str) -> bool:
-    """Return whether ``suspect`` equals ``pattern``, in which a parameter may have the value ``ANY``."""
-    words, patterns = suspect.split(), pattern.split()
-    return len(words) == len(patterns) and all(
-        expected in (word, f"{word.partition('=')[0]}={ANY}") for word, expected in zip(words, patterns, strict=True)
-    )
+    def covers(self, violation: Violation) -> bool:
+        """Return whether ``violation`` is within the entry's bound."""
+        return violation.seconds <= self.harm.get(violation.invariant, {}).get(violation.kind, -1)
 
 
 @dataclass(frozen=True)
@@ -131,35 +92,30 @@ class Baseline:
         """Return whether the last day of ``entry`` is over."""
         return entry.until is not None and entry.until < self.today
 
-    def unaccepted(self, finding: Finding, *, count_expired: bool = False) -> tuple[Violation, ...]:
-        """Return the violations of ``finding`` that no entry matches. Expired entries count only on request."""
-        entries = [entry for _, entry in self.entries if count_expired or not self.has_expired(entry)]
-        return tuple(
-            violation
-            for violation in finding.violations
-            if not any(entry.matches(finding.topology, violation) for entry in entries)
-        )
+    def is_overdue(self, finding: Finding) -> bool:
+        """Return whether an entry with the cause of ``finding`` has expired."""
+        return any(entry.has_cause(finding) and self.has_expired(entry) for _, entry in self.entries)
+
+    def unaccepted(self, finding: Finding) -> tuple[Violation, ...]:
+        """Return the violations of ``finding`` that no valid entry covers."""
+        entries = [entry for _, entry in self.entries if entry.has_cause(finding) and not self.has_expired(entry)]
+        return tuple(each for each in finding.violations if not any(entry.covers(each) for entry in entries))
 
     def accepts(self, finding: Finding) -> bool:
-        """Return whether each violation of ``finding`` matches an entry that has not expired."""
+        """Return whether valid entries cover all the harm of ``finding``."""
         return not self.unaccepted(finding)
 
     def describe_match(self, finding: Finding) -> str:
-        """Describe the entries that match violations of ``finding``, preferring unexpired ones. It may be ""."""
-        entries = sorted(self.entries, key=lambda numbered: self.has_expired(numbered[1]))
-        descriptions = (
-            next(
-                (self._describe(line, entry) for line, entry in entries if entry.matches(finding.topology, violation)),
-                "",
-            )
-            for violation in finding.violations
-        )
-        return "; ".join(dict.fromkeys(filter(None, descriptions)))
+        """Describe the entries with the cause of ``finding``. It may be ""."""
+        return "; ".join(self._describe(line, entry) for line, entry in self.entries if entry.has_cause(finding))
 
-    def describe_unused(self, findings: Sequence[Finding]) -> list[str]:
-        """Describe each entry that matches no violation of ``findings``."""
-        seen = [(finding.topology, violation) for finding in findings for violation in finding.violations]
-        return [self._describe(line, entry) for line, entry in self.entries if not any(starmap(entry.matches, seen))]
+    def describe_unused(self, findings: Sequence[Finding], topologies: Set[str]) -> list[str]:
+        """Describe each entry for one of ``topologies`` that has the cause of none of ``findings``."""
+        return [
+            self._describe(line, entry)
+            for line, entry in self.entries
+            if not topologies.isdisjoint(entry.topologies) and not any(map(entry.has_cause, findings))
+        ]
 
     def _describe(self, line: int, entry: Entry) -> str:
         expiry = f" ({'expired after' if self.has_expired(entry) else 'until'} {entry.until})" if entry.until else ""

@@ -1,29 +1,23 @@
-"""A finding is one incident on one topology, with all the violations that it led to."""
+"""A finding is one cause on one topology, with the harm that it did."""
 
 from __future__ import annotations
 
 import hashlib
-import json
-import re
 from collections.abc import Iterable
-from dataclasses import asdict, dataclass, replace
+from dataclasses import dataclass
 from pathlib import Path
 from typing import Annotated
 
-from pydantic import AfterValidator, Field, TypeAdapter, ValidationError
+from pydantic import Field, TypeAdapter, ValidationError
 
 from fenceline.core.errors import FencelineError
 from fenceline.core.paths import replace_file
+from fenceline.judge.registry import INVARIANTS
 from fenceline.model.documents import regular_file
 from fenceline.model.strict import SingleLine
 
 #: The file in a campaign's folder from which ``fenceline chaos accept`` reads the findings.
 FINDINGS_FILE = "findings.json"
-#: Prefixes of a suspect that had ended before the violation, that began during it, and whose effect was not observed.
-EARLIER, LATER, UNCONFIRMED = "earlier ", "later ", "unconfirmed "
-#: The text for an empty set of suspects.
-NO_FAULT = "no fault"
-_SUSPECT = re.compile(rf"(?:{EARLIER}|{LATER})?(?:{UNCONFIRMED})?(?P<name>[^\s=]+)(?: \w+=\S*)*")
 
 
 class FindingError(FencelineError):
@@ -32,91 +26,74 @@ class FindingError(FencelineError):
     status = 2
 
 
-def fault_name(suspect: str) -> str:
-    """Return the name of the fault in ``suspect``, such as "stun" for "later stun node=active".
-
-    Raises:
-        ValueError: If ``suspect`` is malformed.
-    """
-    match = _SUSPECT.fullmatch(suspect)
-    if match is None or not suspect.isprintable():
-        raise ValueError(f"{suspect!r} is not a fault with its parameters: write it like 'hang node=active'")
-    return match["name"]
-
-
-def _checked_suspect(suspect: str) -> str:
-    fault_name(suspect)
-    return suspect
-
-
-def cause_text(suspects: Iterable[str]) -> str:
-    """Return ``suspects`` as one line, in the form that a baseline has them."""
-    return " + ".join(suspects) or NO_FAULT
-
-
-@dataclass(frozen=True, order=True)
+@dataclass(frozen=True)
 class Violation:
-    """One way in which an episode violated an invariant, without the details that differ between episodes.
-
-    Attributes:
-        kind: See ``Problem``. It is empty if it is not known.
-        suspects: The faults that may have caused it, such as "network-cut node=active networks=heartbeat". Each was
-            active or just healed when the violation began, unless it starts with ``EARLIER`` or ``LATER``.
-        nodes: The roles of the problem's nodes, such as "active".
-        after_safety_violation: It followed a safety violation, whose suspects it has, and is not one itself.
-        incident: The violations of an episode that have the same number form one finding.
-    """
+    """An ``invariant`` was violated in the way ``kind`` (see ``Problem``), for up to ``seconds`` at a time."""
 
     invariant: SingleLine
     kind: SingleLine = ""
-    suspects: tuple[Annotated[str, AfterValidator(_checked_suspect)], ...] = ()
-    service: SingleLine = ""
-    nodes: tuple[SingleLine, ...] = ()
-    after_safety_violation: bool = False
-    incident: int = 0
+    seconds: Annotated[float, Field(ge=0, le=1e9)] = 0.0
+
+    @property
+    def is_safety(self) -> bool:
+        """Whether it harms more than availability. That is assumed of an unknown invariant."""
+        return self.invariant not in INVARIANTS or INVARIANTS[self.invariant].safety
 
     def __str__(self) -> str:
-        details = (
-            self.kind or "its kind was not recorded, so no baseline can accept it",
-            self.service and f"service {self.service}",
-            " and ".join(self.nodes),
-            "after a safety violation" if self.after_safety_violation else "",
-        )
-        return f"{self.invariant}: {', '.join(filter(None, details))}"
+        return f"{self.invariant}: {self.kind or 'no details'}" + (f", {self.seconds:.1f} s" if self.seconds else "")
 
 
-@dataclass(frozen=True, order=True)
+def longest(violations: Iterable[Violation]) -> tuple[Violation, ...]:
+    """Return the longest of the ``violations`` of each kind, in the order in which the kinds first occur."""
+    by_kind: dict[tuple[str, str], Violation] = {}
+    for violation in violations:
+        key = violation.invariant, violation.kind
+        by_kind[key] = max(by_kind.get(key, violation), violation, key=lambda each: each.seconds)
+    return tuple(by_kind.values())
+
+
+@dataclass(frozen=True)
 class Finding:
-    """The sorted ``violations`` of one incident. Several episodes may share a finding, and one may have several."""
+    """One incident of a run, or all incidents with the same ``key``.
 
-    topology: SingleLine
-    violations: Annotated[tuple[Violation, ...], Field(min_length=1)]
+    Attributes:
+        violations: Its harm. The first is the one that ``cause`` explains.
+        cause: The ``Cause.name`` that the run shows. It is empty if nothing was recorded.
+        is_symptom: Whether ``cause`` says only what went wrong, and not why.
+        faults: The faults that may have triggered it, such as "network-cut networks=heartbeat node=active".
+        explanation: Sentences for people: the harm, the cause, and the settings to look at.
+        changes: Variations that may be a remedy, the most likely first.
+        topology: The campaign adds this, because it does not trust a worker.
+    """
+
+    violations: Annotated[tuple[Violation, ...], Field(min_length=1, max_length=200)]
+    cause: SingleLine = ""
+    is_symptom: bool = False
+    faults: tuple[SingleLine, ...] = ()
+    explanation: tuple[SingleLine, ...] = ()
+    changes: tuple[tuple[SingleLine, ...], ...] = ()
+    topology: SingleLine = ""
+
+    @property
+    def key(self) -> str:
+        """What a baseline accepts. Two symptoms have the same cause only if they follow the same faults."""
+        return f"{self.cause} after {' + '.join(self.faults) or 'no fault'}" if self.is_symptom else self.cause
 
     @property
     def id(self) -> str:
         """Ten hexadecimal digits, which are the same in every campaign and on every host."""
-        return hashlib.sha256(json.dumps(asdict(self), sort_keys=True).encode()).hexdigest()[:10]
+        return hashlib.sha256(f"{self.topology}\n{self.key}".encode()).hexdigest()[:10]
 
-    @property
-    def suspects(self) -> tuple[str, ...]:
-        """The suspects of all its violations."""
-        return tuple(dict.fromkeys(suspect for violation in self.violations for suspect in violation.suspects))
+    def violates(self, invariant: str) -> bool:
+        """Return whether its harm includes a violation of ``invariant``."""
+        return any(violation.invariant == invariant for violation in self.violations)
 
-    @property
-    def is_acceptable(self) -> bool:
-        """Whether enough is known about it for a baseline to accept it."""
-        return all(violation.kind for violation in self.violations)
+    def repeats(self, original: Finding) -> bool:
+        """Return whether it has the cause and the main harm of ``original``, whose run had at least its faults."""
+        return self.cause == original.cause and self.violates(original.violations[0].invariant)
 
 
-def group_findings(topology: str, violations: Iterable[Violation]) -> list[Finding]:
-    """Return the distinct findings of an episode on ``topology`` that had ``violations``."""
-    incidents: dict[int, set[Violation]] = {}
-    for violation in violations:
-        incidents.setdefault(violation.incident, set()).add(replace(violation, incident=0))
-    return list(dict.fromkeys(Finding(topology, tuple(sorted(group))) for group in incidents.values()))
-
-
-_FINDINGS = TypeAdapter(list[Finding])
+FINDINGS = TypeAdapter(list[Finding])
 
 
 def save_findings(folder: Path, findings: Iterable[Finding]) -> None:
@@ -125,7 +102,7 @@ def save_findings(folder: Path, findings: Iterable[Finding]) -> None:
     Raises:
         OSError: If the file cannot be written.
     """
-    replace_file(folder / FINDINGS_FILE, _FINDINGS.dump_json(list(findings), indent=1))
+    replace_file(folder / FINDINGS_FILE, FINDINGS.dump_json(list(findings), indent=1))
 
 
 def load_findings(folder: Path) -> list[Finding]:
@@ -136,7 +113,7 @@ def load_findings(folder: Path) -> list[Finding]:
     """
     path = folder / FINDINGS_FILE
     try:
-        return _FINDINGS.validate_json(regular_file(path).read_bytes(), strict=True)
+        return FINDINGS.validate_json(regular_file(path).read_bytes(), strict=True)
     except OSError as error:
         raise FindingError(f"{path}: {error.strerror}; name a campaign's folder with --campaign") from error
     except ValidationError as error:

@@ -47,6 +47,12 @@ _MAX_FIRST_S = 2.0
 _SCALE_FACTORS = (0.5, 1.0, 1.0, 2.0)
 #: Among the faults of a topology's limits, this stands for any that keep running members from hearing each other.
 _SPLIT = "split"
+#: The faults of the basic scenarios, each with a sample of its parameters.
+_BASIC = (
+    ("power-off", "node={active}"),
+    ("network-cut", "node={active} networks={heartbeat-nets}"),
+    ("service-kill", "node={active} service={service}"),
+)
 
 
 class ScheduleGenerator:
@@ -129,6 +135,16 @@ class ScheduleGenerator:
             probe_interval=probe_interval_for(self.topology),
             actions=tuple(_without_idle_start(actions)),
         )
+
+    def basic_actions(self) -> list[Action]:
+        """Return the faults of the topology's basic scenarios: those of ``_BASIC`` that it is built to survive."""
+        order = self.topology.preferred_nodes(self.service)
+        faults = filter(None, (self._sample_fault(name, sample, order) for name, sample in _BASIC))
+        actions = (
+            Action.model_validate({"fault": fault.name, "with": self._parameters(fault), "at": _MAX_FIRST_S})
+            for fault in faults
+        )
+        return [action for action in actions if self._is_compatible(self.footprint(action, _MAX_FIRST_S + 1), ())]
 
     # Choosing actions.
 

@@ -1,7 +1,6 @@
-"""Writes a campaign as Allure results, with one test for each episode.
+"""Writes a campaign as Allure results, with one test for each cause, and one for each episode.
 
-``allure generate`` or ``fenceline report`` turns them into a report. A *finding* is one kind of failure on one
-topology. It is "new" if no earlier campaign had it, and "known" otherwise.
+``allure generate`` or ``fenceline report`` turns them into a report.
 """
 
 from __future__ import annotations
@@ -19,7 +18,7 @@ from allure_commons.types import AttachmentType, LabelType
 from allure_commons.utils import uuid4
 
 from fenceline.chaos.campaign_store import Episode
-from fenceline.chaos.results.summary import CONCLUSIVE_TEST, CampaignSummary, EpisodeStatus
+from fenceline.chaos.results.summary import CONCLUSIVE_TEST, CampaignSummary, CauseSummary, FindingState
 from fenceline.core.distribution import DISTRIBUTION
 from fenceline.model.documents import parse_yaml
 from fenceline.model.verdict import Verdict
@@ -44,8 +43,8 @@ def write_allure(summary: CampaignSummary, results: Path) -> None:
     for path, result in earlier.items():
         if {"name": _CAMPAIGN_LABEL, "value": summary.name} in result.get("labels", ()):  # it was resumed
             path.unlink()
-    for episode in summary.episodes:
-        test = _result(summary, episode, logger)
+    causes = (_cause_result(summary, cause, logger) for cause in summary.causes)
+    for test in (*causes, *(_result(summary, episode, logger) for episode in summary.episodes)):
         logger.report_result(test)
         supersede(earlier, test.historyId, test.start)
     if summary.inconclusive_reason:
@@ -70,22 +69,44 @@ def _labels(summary: CampaignSummary) -> list[Label]:
     ]
 
 
+def _cause_result(summary: CampaignSummary, cause: CauseSummary, logger: AllureFileLogger) -> TestResult:
+    identity, worst = hashlib.md5(cause.name.encode(), usedforsecurity=False).hexdigest(), cause.findings[0]
+    has_failed = cause.state is FindingState.FAILED
+    message = with_category(cause.message, Verdict.FAIL, worst.unaccepted[0].invariant) if has_failed else cause.message
+    result = TestResult(
+        uuid=uuid4(),
+        name=f"cause: {cause.name}",
+        fullName=f"chaos.causes: {cause.name}",
+        historyId=identity,
+        testCaseId=identity,
+        start=_start_ms(worst.case.episodes[0]),
+        status=Status.FAILED if has_failed else Status.SKIPPED,
+        statusDetails=StatusDetails(known=not has_failed, message=message, trace=cause.text),
+        labels=[*_labels(summary), Label(LabelType.SUITE, "causes"), Label(LabelType.TAG, f"{cause.state} finding")],
+    )
+    _add_run(result, worst.case.folder, logger)
+    return result
+
+
+def _start_ms(episode: Episode) -> int:
+    return round(datetime.fromisoformat(episode.begun).timestamp() * 1000)
+
+
 def _result(summary: CampaignSummary, episode: Episode, logger: AllureFileLogger) -> TestResult:
     schedule, outcome = parse_yaml(episode.schedule), episode.outcome
     topology, profile, seed = schedule["topology"], schedule.get("profile", "by hand"), schedule.get("seed", 0)
     name = f"chaos.{topology}: {profile}, seed {seed}"
     # The seed alone does not determine the schedule: the profile may have been edited.
     identity = hashlib.md5(episode.schedule.encode(), usedforsecurity=False).hexdigest()
-    start_ms = round(datetime.fromisoformat(episode.begun).timestamp() * 1000)
     downtime = run_failover_time(outcome.failovers, outcome.verdict is Verdict.PASS) if outcome else None
-    (status, message), findings = summary.status_of(episode), summary.findings_of(episode)
+    status, message = summary.status_of(episode)
     result = TestResult(
         uuid=uuid4(),
         name=f"episode {episode.number}: {downtime_text(downtime)} ({topology}, {profile}, seed {seed})",
         fullName=name,
         historyId=identity,
         testCaseId=identity,
-        **timing(start_ms, downtime),
+        **timing(_start_ms(episode), downtime),
         parameters=[Parameter("topology", topology), Parameter("profile", profile), Parameter("seed", str(seed))],
         labels=[
             *_labels(summary),
@@ -97,29 +118,23 @@ def _result(summary: CampaignSummary, episode: Episode, logger: AllureFileLogger
     )
     result.attachments.append(_attach(episode.schedule.encode(), "schedule", AttachmentType.YAML, logger))
     result.status = str(status)  # The values of EpisodeStatus are Allure's.
-    if unaccepted := [violation for finding in findings for violation in finding.unaccepted]:
-        message = with_category(message, Verdict.FAIL, unaccepted[0].invariant)
-    elif outcome and outcome.is_broken:
-        message = with_category(message, Verdict.BROKEN)
-    elif outcome and not findings:
-        message = with_category(message, outcome.verdict)
-    result.statusDetails = StatusDetails(
-        known=bool(findings) and status is EpisodeStatus.SKIPPED,
-        message=message,
-        trace="\n".join(finding.text for finding in findings) or None,
-    )
-    if outcome is None:
-        return result
-    result.labels.append(Label("verdict", str(outcome.verdict)))
-    result.labels += [Label(LabelType.TAG, f"{state} finding") for state in sorted({item.state for item in findings})]
-    if outcome.folder:
-        run = Path(outcome.folder)
+    if outcome and (outcome.is_broken or not outcome.failed):
+        message = with_category(message, Verdict.BROKEN if outcome.is_broken else outcome.verdict)
+    result.statusDetails = StatusDetails(message=message)
+    if outcome is not None:
+        result.labels.append(Label("verdict", str(outcome.verdict)))
+        _add_run(result, outcome.folder, logger)
+    return result
+
+
+def _add_run(result: TestResult, folder: str, logger: AllureFileLogger) -> None:
+    """Add a link to the run in ``folder``, and its timeline."""
+    if folder:
+        run = Path(folder)
         target, name = (run / PAGE, "viewer") if (run / PAGE).is_file() else (run, "folder")
         result.links.append(Link("link", target.resolve().as_uri(), f"run {name} {run.name}"))
-        picture = _timeline(run)
-        if picture:
+        if picture := _timeline(run):
             result.attachments.append(_attach(picture, "timeline", AttachmentType.SVG, logger))
-    return result
 
 
 def _timeline(run: Path) -> bytes:

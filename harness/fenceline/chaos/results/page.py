@@ -22,7 +22,7 @@ def campaign_page(summary: CampaignSummary, history: ChaosHistory, folder: Path)
     states, faults = [str(state) for state in State], sorted({fault for _, fault, _ in counts})
     return chaos_page(
         summary.name,
-        [_finding_row(finding, folder) for finding in summary.findings],
+        {cause.name: [_finding_row(finding, folder) for finding in cause.findings] for cause in summary.causes},
         [_episode_row(summary, episode, folder) for episode in summary.episodes],
         coverage_svg(counts, states, faults),
         coverage_text(counts, states, faults),
@@ -32,18 +32,8 @@ def campaign_page(summary: CampaignSummary, history: ChaosHistory, folder: Path)
 
 
 def _finding_row(summary: FindingSummary, folder: Path) -> FindingRow:
-    return FindingRow(
-        summary.state,
-        summary.finding.id,
-        summary.finding.topology,
-        summary.violation_texts,
-        summary.faults,
-        len(summary.episodes),
-        _link(summary.folder, folder),
-        summary.confirmation,
-        summary.entry,
-        summary.command,
-    )
+    details = {label: text for label, text in summary.details.items() if label != "run"}
+    return FindingRow(summary.state, summary.title, details, _link(summary.case.folder, folder))
 
 
 def _link(run_folder: str, folder: Path) -> str:

@@ -1,4 +1,4 @@
-"""Summarises a chaos campaign: which of its findings the baseline accepts, and whether the campaign is conclusive.
+"""Summarises a chaos campaign: its causes, which of them fail it, and whether it is conclusive.
 
 The exit status, the printed summary, the page, JUnit and Allure are all derived from one ``CampaignSummary``.
 """
@@ -6,16 +6,19 @@ The exit status, the printed summary, the page, JUnit and Allure are all derived
 from __future__ import annotations
 
 import shlex
+import textwrap
 import xml.etree.ElementTree as ET
-from collections import Counter
+from collections import Counter, defaultdict
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 from enum import StrEnum
 from functools import cached_property
 
-from fenceline.chaos.campaign_store import Episode, episodes_by_finding
+from fenceline.chaos.campaign_store import Episode
 from fenceline.chaos.findings.baseline import Baseline
-from fenceline.chaos.findings.finding import Finding, Violation, cause_text, fault_name
+from fenceline.chaos.findings.finding import Violation
+from fenceline.chaos.findings.triage import Case, cases_of
+from fenceline.chaos.history import KnownFinding
 from fenceline.core.terminal import printable
 from fenceline.model.documents import parse_yaml
 from fenceline.model.verdict import Verdict
@@ -27,79 +30,120 @@ CONCLUSIVE_TEST = "the campaign is conclusive"
 
 
 class FindingState(StrEnum):
-    """Whether the baseline has a finding."""
+    """What the gate does with a finding. The worst comes first."""
 
-    NEW = "new"
-    EXPIRED = "expired"
+    FAILED = "failed"
+    OPEN = "open"
     ACCEPTED = "accepted"
 
 
 class EpisodeStatus(StrEnum):
-    """An episode's status as a test. The exit status is 0 only if no episode is FAILED or BROKEN."""
+    """An episode's status as a test. One that violated an invariant is SKIPPED, because its cause is a test."""
 
     PASSED = "passed"
-    FAILED = "failed"  # It has a finding outside the baseline.
     BROKEN = "broken"
-    SKIPPED = "skipped"  # All its findings are accepted, or it decided nothing.
+    SKIPPED = "skipped"
 
 
 @dataclass(frozen=True)
 class FindingSummary:
-    """A ``finding`` in one campaign.
+    """One cause on one topology.
 
     Attributes:
-        episodes: The numbers of the episodes that have it.
-        folder: The run folder of the first of them.
-        entry: A description of the baseline's entry that matches it, or "".
-        command: The shell command that accepts it. It is empty if the finding is accepted, or cannot be.
-        confirmation: How often it was reproduced, as text such as "DRIVER: 1 of 2".
+        reason: Why it has its ``state``.
         unaccepted: Its violations that the baseline does not accept.
+        entry: A description of the baseline's entries with its cause, or "".
+        command: The shell command that accepts it. It is empty if the finding is accepted, or cannot be.
+        record: What the history holds about it after this campaign.
     """
 
-    finding: Finding
+    case: Case
     state: FindingState
-    episodes: tuple[int, ...]
-    folder: str
+    reason: str
+    unaccepted: tuple[Violation, ...]
     entry: str
     command: str
-    confirmation: str
-    unaccepted: tuple[Violation, ...]
+    record: KnownFinding
 
     @property
-    def violation_texts(self) -> list[str]:
-        """One line for each violation. If the baseline accepts only some, they are marked and come last."""
-        mark = " (accepted)" if self.unaccepted else ""
-        accepted = (f"{violation}{mark}" for violation in self.finding.violations if violation not in self.unaccepted)
-        return list(dict.fromkeys([*map(str, self.unaccepted), *accepted]))
+    def rank(self) -> tuple[int, bool, int, float]:
+        """Sorts the worst first."""
+        harm = self.unaccepted or self.case.finding.violations
+        is_safe, seconds = not any(each.is_safety for each in harm), max(each.seconds for each in harm)
+        return list(FindingState).index(self.state), is_safe, self.case.fault_count, -seconds
 
     @property
-    def faults(self) -> str:
-        """The suspected faults, or "" if they were not recorded."""
-        return cause_text(self.finding.suspects) if self.finding.is_acceptable else ""
+    def title(self) -> str:
+        """Its id, topology and state in one line."""
+        return f"{self.case.finding.id} on {self.case.finding.topology}, {self.state}: {self.reason}"
+
+    @property
+    def details(self) -> dict[str, str]:
+        """What is known about it, by label. A text may have several lines."""
+        case, mark = self.case, " (accepted)" if self.unaccepted else ""
+        harm = [f"{each}{'' if each in self.unaccepted else mark}" for each in case.finding.violations]
+        details = {
+            "harm": "\n".join(harm),
+            "explanation": "\n".join(case.finding.explanation),
+            "minimal scenario": case.scenario.rstrip(),
+            "faults": "" if case.scenario else "\n".join(case.finding.faults),
+            "rate": f"{case.rate} runs with other seeds" if case.rate else "",
+            "remedy": "\n".join(case.remedy),
+            "triage": "\n".join(case.notes),
+            "seen": f"first {self.record.first_seen[:10]}, last {self.record.last_seen[:10]}",
+            "episodes": ", ".join(str(episode.number) for episode in case.episodes),
+            "run": case.folder,
+            "baseline": self.entry,
+            "to accept": self.command,
+        }
+        return {label: text for label, text in details.items() if text}
 
     @property
     def text(self) -> str:
         """The finding as several lines."""
-        details = {
-            "faults": self.faults,
-            "episodes": ", ".join(map(str, self.episodes)),
-            "run": self.folder,
-            "reproduced on": self.confirmation,
-            "baseline": self.entry,
-            "to accept": self.command,
-        }
-        lines = [f"{self.state} finding {self.finding.id} on {self.finding.topology}"]
-        lines += [f"- {text}" for text in self.violation_texts]
-        return "\n  ".join([*lines, *(f"{label}: {text}" for label, text in details.items() if text)])
+        details = (
+            f"{label}:\n{textwrap.indent(text, '  ')}" if "\n" in text else f"{label}: {text}"
+            for label, text in self.details.items()
+        )
+        return "\n".join([self.title, *(textwrap.indent(text, "  ") for text in details)])
+
+
+@dataclass(frozen=True)
+class CauseSummary:
+    """The ``findings`` with the cause ``name``, one for each topology and the worst first."""
+
+    name: str
+    findings: Sequence[FindingSummary]
+
+    @property
+    def state(self) -> FindingState:
+        """The worst state of its findings."""
+        return self.findings[0].state
+
+    @property
+    def message(self) -> str:
+        """Its state, and its worst harm."""
+        worst = self.findings[0]
+        return " ".join([f"{worst.title}.", *worst.case.finding.explanation])
+
+    @property
+    def text(self) -> str:
+        """The cause and its findings as several lines."""
+        findings = (textwrap.indent(finding.text, "  ") for finding in self.findings)
+        return "\n".join([f"{self.state}: {self.name}", *findings])
 
 
 @dataclass(frozen=True)
 class CampaignSummary:
-    """The result of one campaign. It does not depend on earlier campaigns.
+    """The result of one campaign.
 
     Attributes:
         required_episodes: How many episodes must pass or fail for the campaign to be conclusive.
-        confirmations: The confirmation text of each finding that was run again.
+        cases: The results of the triage, or None if there was none.
+        known: The findings of earlier campaigns, by their ids.
+        fixed: The ids of those that this campaign found to be fixed.
+        limits: The topologies for each reason of a limit.
+        fails_on_open: Whether every finding outside the baseline fails the campaign.
         accept_options: The options that ``fenceline chaos accept`` needs to find this campaign and its baseline.
         was_stopped: Whether an error or an interruption ended the campaign early.
     """
@@ -108,63 +152,68 @@ class CampaignSummary:
     episodes: Sequence[Episode]
     baseline: Baseline
     required_episodes: int = 1
-    confirmations: Mapping[Finding, str] = field(default_factory=dict)
+    cases: Sequence[Case] | None = None
+    known: Mapping[str, KnownFinding] = field(default_factory=dict)
+    fixed: Sequence[str] = ()
+    limits: Mapping[str, Sequence[str]] = field(default_factory=dict)
+    fails_on_open: bool = False
     accept_options: Sequence[str] = ()
     was_stopped: bool = False
 
     @cached_property
     def findings(self) -> list[FindingSummary]:
-        """All findings. The accepted ones come last, and otherwise those with the fewest suspects come first."""
-        return sorted(
-            (self._summarize(finding, episodes) for finding, episodes in episodes_by_finding(self.episodes).items()),
-            key=lambda summary: (
-                summary.state is FindingState.ACCEPTED,
-                len(summary.finding.suspects),
-                summary.episodes[0],
-            ),
+        """All findings, the worst first."""
+        cases = cases_of(self.episodes, self.baseline) if self.cases is None else self.cases
+        return sorted(map(self._summarize, cases), key=lambda summary: summary.rank)
+
+    @cached_property
+    def causes(self) -> list[CauseSummary]:
+        """All causes, the worst first."""
+        groups: dict[str, list[FindingSummary]] = defaultdict(list)
+        for summary in self.findings:
+            groups[summary.case.finding.key or "not recorded"].append(summary)
+        return [CauseSummary(*group) for group in groups.items()]
+
+    def _summarize(self, case: Case) -> FindingSummary:
+        finding, begun = case.finding, [episode.begun for episode in case.episodes]
+        unaccepted, known = self.baseline.unaccepted(finding), self.known.get(finding.id)
+        known = known or KnownFinding(finding, min(begun), max(begun))
+        has_returned = "" < known.fixed <= max(begun)
+        reproducer = case.schedule if case.is_reliable and known.fixed <= max(begun) else known.reproducer
+        record = KnownFinding(
+            finding, min(known.first_seen, *begun), max(known.last_seen, *begun), reproducer, known.fixed
         )
-
-    def _summarize(self, finding: Finding, episodes: Sequence[Episode]) -> FindingSummary:
-        entry, unaccepted = self.baseline.describe_match(finding), self.baseline.unaccepted(finding)
-        is_new = bool(self.baseline.unaccepted(finding, count_expired=True))
-        assert episodes[0].outcome is not None
-        return FindingSummary(
-            finding,
-            FindingState.NEW if is_new else FindingState.EXPIRED if unaccepted else FindingState.ACCEPTED,
-            tuple(episode.number for episode in episodes),
-            episodes[0].outcome.folder,
-            entry,
-            self._accept_command(finding) if unaccepted and finding.is_acceptable else "",
-            self.confirmations.get(finding, ""),
-            unaccepted,
-        )
-
-    def _accept_command(self, finding: Finding) -> str:
-        """Return the command that accepts ``finding``. It spells out several faults, for the user to remove some."""
-        names = list(dict.fromkeys(map(fault_name, finding.suspects)))
-        faults = [f"--fault={name}" for name in names if len(names) > 1]
-        return shlex.join(["fenceline", "chaos", "accept", finding.id, *self.accept_options, *faults, "--reason=..."])
-
-    def findings_of(self, episode: Episode) -> list[FindingSummary]:
-        """Return the findings of ``episode``."""
-        return [summary for summary in self.findings if episode.number in summary.episodes]
+        reasons = {
+            "it violates safety": any(violation.is_safety for violation in unaccepted),
+            "one fault is enough": case.is_minimal and case.fault_count <= 1,
+            f"it was fixed on {known.fixed[:10]}, and has come back": has_returned,
+            "its entry has expired": self.baseline.is_overdue(finding),
+            "triage had no time for it": not case.is_minimal,
+            "open findings fail too": self.fails_on_open,
+        }
+        state, reason = FindingState.OPEN, "it needs several faults, and harms only availability"
+        if not unaccepted:
+            state, reason = FindingState.ACCEPTED, "the baseline has it"
+        elif any(reasons.values()):
+            state, reason = FindingState.FAILED, next(text for text, applies in reasons.items() if applies)
+        accept = ["fenceline", "chaos", "accept", finding.id, *self.accept_options, "--reason=..."]
+        command = shlex.join(accept) if unaccepted and finding.cause else ""
+        return FindingSummary(case, state, reason, unaccepted, self.baseline.describe_match(finding), command, record)
 
     def status_of(self, episode: Episode) -> tuple[EpisodeStatus, str]:
         """Return the status of ``episode`` as a test, and a message."""
         outcome = episode.outcome
         if outcome is None:
             return EpisodeStatus.SKIPPED, "it did not finish"
-        findings = self.findings_of(episode)
-        unaccepted = [violation for summary in findings for violation in summary.unaccepted]
-        if unaccepted:
-            invariants = ", ".join(dict.fromkeys(violation.invariant for violation in unaccepted))
-            return EpisodeStatus.FAILED, f"not in the baseline: {invariants}. Verdict FAIL: {outcome.reason}"
         if outcome.is_broken:
             return EpisodeStatus.BROKEN, outcome.harness_error or outcome.reason
-        if findings:
-            return EpisodeStatus.SKIPPED, "accepted by " + "; ".join(dict.fromkeys(item.entry for item in findings))
+        causes = "".join(
+            f"; see the cause {cause.name}"
+            for cause in self.causes
+            if any(each.number == episode.number for finding in cause.findings for each in finding.case.episodes)
+        )
         status = EpisodeStatus.PASSED if outcome.verdict is Verdict.PASS else EpisodeStatus.SKIPPED
-        return status, f"verdict {outcome.verdict}: {outcome.reason}"
+        return status, f"verdict {outcome.verdict}: {outcome.reason}{causes}"
 
     @property
     def counts(self) -> Counter[Verdict]:
@@ -196,35 +245,46 @@ class CampaignSummary:
 
     @property
     def status(self) -> int:
-        """The exit status: 1 for a finding outside the baseline, 3 if the campaign is inconclusive, and otherwise 0."""
-        if any(summary.state is not FindingState.ACCEPTED for summary in self.findings):
+        """The exit status: 1 if a finding fails the campaign, 3 if it is inconclusive, and otherwise 0."""
+        if any(summary.state is FindingState.FAILED for summary in self.findings):
             return NEW_FINDING
         return INCONCLUSIVE if self.inconclusive_reason else NOTHING_NEW
 
     @property
     def conclusion(self) -> list[str]:
-        """The lines that follow the findings: unused entries, the counts, and what decides the exit status."""
-        findings = [summary.finding for summary in self.findings]
-        lines = [f"matched nothing: {entry}" for entry in self.baseline.describe_unused(findings)]
-        accepted = sum(summary.state is FindingState.ACCEPTED for summary in self.findings)
-        lines += [self.tally, f"findings: {len(findings) - accepted} outside the baseline, {accepted} accepted"]
+        """The lines that follow the findings: limits, fixes, unused entries, and what decides the exit status."""
+        lines = [f"not tested on {', '.join(names)}: {reason}" for reason, names in self.limits.items()]
+        lines += [f"fixed: {self.known[key].finding.key} on {self.known[key].finding.topology}" for key in self.fixed]
+        findings, topologies = [each.case.finding for each in self.findings], {each.topology for each in self.episodes}
+        unused = self.baseline.describe_unused(findings, topologies)
+        lines += [f"matched nothing: {entry}" for entry in unused]
+        states = Counter(cause.state for cause in self.causes)
+        lines += [self.tally, "causes: " + ", ".join(f"{states[state]} {state}" for state in FindingState)]
         return lines + ([f"inconclusive: {self.inconclusive_reason}"] if self.inconclusive_reason else [])
 
     @property
     def text(self) -> str:
-        """The findings and the conclusion, for the terminal. The findings that need attention are nearest the end."""
-        accepted = [summary.text for summary in self.findings if summary.state is FindingState.ACCEPTED]
-        others = [summary.text for summary in self.findings if summary.state is not FindingState.ACCEPTED]
-        return "\n".join([*accepted, *others, *self.conclusion])
+        """The causes and the conclusion, for the terminal. An accepted cause has one line."""
+        causes = (
+            f"accepted: {cause.name} ({cause.findings[0].entry})"
+            if cause.state is FindingState.ACCEPTED
+            else cause.text
+            for cause in self.causes
+        )
+        return "\n\n".join([*causes, "\n".join(self.conclusion)])
 
 
 def junit(summary: CampaignSummary) -> str:
-    """Return the campaign as JUnit XML, with one test for each episode.
+    """Return the campaign as JUnit XML, with one test for each cause, and then one for each episode.
 
     It has a failure exactly if the exit status is 1, and otherwise an error exactly if the campaign is inconclusive.
     """
     suite = ET.Element("testsuite", name=f"fenceline chaos {summary.name}")
-    tags = {EpisodeStatus.FAILED: "failure", EpisodeStatus.BROKEN: "error", EpisodeStatus.SKIPPED: "skipped"}
+    for cause in summary.causes:
+        case = ET.SubElement(suite, "testcase", classname="chaos.causes", name=cause.name)
+        tag = "failure" if cause.state is FindingState.FAILED else "skipped"
+        ET.SubElement(case, tag, message=printable(cause.message)).text = printable(cause.text)
+    tags = {EpisodeStatus.BROKEN: "error", EpisodeStatus.SKIPPED: "skipped"}
     for episode in summary.episodes:
         schedule = parse_yaml(episode.schedule)
         case = ET.SubElement(
@@ -236,9 +296,8 @@ def junit(summary: CampaignSummary) -> str:
         )
         status, message = summary.status_of(episode)
         if status in tags:
-            details = [f"run folder: {episode.outcome.folder}"] if episode.outcome else []
-            details += [finding.text for finding in summary.findings_of(episode)]
-            ET.SubElement(case, tags[status], message=printable(message)).text = printable("\n".join(details))
+            details = f"run folder: {episode.outcome.folder}" if episode.outcome else ""
+            ET.SubElement(case, tags[status], message=printable(message)).text = printable(details)
     if summary.inconclusive_reason:
         case = ET.SubElement(suite, "testcase", classname="chaos", name=CONCLUSIVE_TEST)
         ET.SubElement(case, "error", message=summary.inconclusive_reason)

@@ -24,7 +24,7 @@ from fenceline.core.interrupts import uninterrupted
 from fenceline.core.paths import replace_file
 from fenceline.core.progress import Progress
 from fenceline.host.process import signal_on_parent_death
-from fenceline.machines.drivers import ensure_driver_kernel, needs_network
+from fenceline.machines.drivers import AUTO, ensure_driver_kernel, needs_network
 from fenceline.model.documents import parse_yaml
 from fenceline.model.load import TopologyError
 from fenceline.model.verdict import Verdict
@@ -85,7 +85,7 @@ def die_with_parent() -> None:
 
 
 def worker_command(driver: str, history: Path) -> tuple[str, ...]:
-    """Return the command that starts a worker for ``driver``.
+    """Return the command that starts a worker, which uses ``driver`` unless a schedule names one.
 
     ``history`` is the database in which the results of runs are recorded.
 
@@ -100,6 +100,7 @@ def worker_command(driver: str, history: Path) -> tuple[str, ...]:
 
 def main(argv: list[str] | None = None) -> int:
     """Run as the worker that ``worker_command`` starts."""
+    from fenceline.chaos.episode import EpisodeRunner
     from fenceline.chaos.local_runner import episode_runner
     from fenceline.core.project import current_project
     from fenceline.host import rootless
@@ -117,19 +118,22 @@ def main(argv: list[str] | None = None) -> int:
 
     try:
         die_with_parent()
-        with episode_runner(
-            Path("."),
-            current_project(),
-            driver,
-            None,
-            Path(history),
-            lambda line: send(answers, say=line),
-        ) as runner:
-            runner.writes_viewer_on_pass = False  # a campaign deletes the viewer of a pass
-            runner.uses_templates = True
+        with contextlib.ExitStack() as clusters:
+            runners: dict[str, EpisodeRunner] = {}
 
             def run_episode(schedule: Schedule, folder: Path, origin: str) -> Outcome:
-                runner.base = folder
+                wanted = driver if schedule.driver == AUTO else schedule.driver
+                if wanted not in runners:
+                    runners.clear()
+                    clusters.close()
+                    runners[wanted] = clusters.enter_context(
+                        episode_runner(
+                            folder, current_project(), wanted, None, Path(history), lambda line: send(answers, say=line)
+                        )
+                    )
+                runner = runners[wanted]
+                runner.writes_viewer_on_pass = False  # a campaign deletes the viewer of a pass
+                runner.uses_templates, runner.base = True, folder
                 return runner.run(schedule, origin)
 
             serve(run_episode, sys.stdin, answers)

@@ -1,7 +1,7 @@
 """The options of ``chaos``, ``sweep`` and the commands for a fleet (worker hosts under one scheduler).
 
-A schedule is the timed list of faults of one episode. A finding is one incident, with its violations and its
-suspected faults. A baseline is a file of accepted findings.
+A schedule is the timed list of faults of one episode. A finding is one cause of failures on one topology. A
+baseline is a file of accepted findings.
 """
 
 from __future__ import annotations
@@ -9,9 +9,11 @@ from __future__ import annotations
 import argparse
 from datetime import date
 from pathlib import Path
+from typing import get_args
 
-from fenceline.cli.arguments.base import Commands, add_json, add_topology, lazy, natural, positive, seconds
+from fenceline.cli.arguments.base import Commands, add_deb, add_json, add_topology, lazy, natural, positive, seconds
 from fenceline.machines.drivers import TIME_SCALE_OPTION
+from fenceline.model.release import Release
 
 _CHAOS_EPILOG = """\
 exit status: 0 all invariants held; 1 one was violated; 2 it could not run (wrong usage, a bad schedule, profile
@@ -19,11 +21,11 @@ or topology, or something missing on the host); 3 inconclusive: no episode passe
 """
 
 
-def _add_schedule(parser: argparse.ArgumentParser) -> None:
+def _add_schedule(parser: argparse.ArgumentParser, others: str = "") -> None:
     parser.add_argument(
         "schedule",
         metavar="SCHEDULE",
-        help="a file of timed faults, the run folder of an episode or a scenario, or latest",
+        help=f"a file of timed faults, the run folder of an episode or a scenario, or latest{others}",
     )
 
 
@@ -86,7 +88,7 @@ def add_chaos(commands: Commands) -> None:
     chaos = Commands(
         commands.add("chaos", None, "generate sequences of faults from a seed, and run them"), "chaos_command"
     )
-    for add in (_add_run, _add_replay, _add_shrink, _add_nightly, _add_accept, _add_coverage):
+    for add in (_add_run, _add_replay, _add_shrink, _add_triage, _add_nightly, _add_accept, _add_coverage):
         add(chaos)
 
 
@@ -144,11 +146,68 @@ def _add_run(chaos: Commands) -> None:
     _add_machines(run)
 
 
+def _add_workers(parser: argparse.ArgumentParser, default: str = "1") -> None:
+    parser.add_argument(
+        "-j", "--jobs", type=positive, metavar="N", help=f"how many clusters to run in parallel (default: {default})"
+    )
+    parser.add_argument(
+        "--scheduler", metavar="ADDRESS", help="run on the fleet of this scheduler, such as tls://host:8786"
+    )
+    _add_certificates_option(parser, "client")
+
+
 def _add_replay(chaos: Commands) -> None:
-    replay = chaos.add("replay", lazy("chaos", "replay"), "run a schedule again", _CHAOS_EPILOG, is_check=True)
-    _add_schedule(replay)
-    replay.add_argument("--times", type=positive, default=1, metavar="N", help="how often to run it (default: once)")
+    replay = chaos.add(
+        "replay",
+        lazy("experiment", "replay"),
+        "run a schedule or a scenario again, over several seeds and with a variation",
+        "--set, --file, --deb and --release make a variation. Each seed then runs without and with it, and the\n"
+        "outcomes are compared. The exit status is that of the varied runs.\n"
+        "example: fenceline chaos replay latest --set stack.token=5s -j 2\n" + _CHAOS_EPILOG,
+        is_check=True,
+    )
+    _add_schedule(replay, "; or a scenario, as pytest takes it")
+    replay.add_argument(
+        "--times",
+        type=positive,
+        metavar="N",
+        help="how many seeds to run, beginning with the schedule's own (default: 1, or 4 with a variation)",
+    )
+    for name, metavar, text in (
+        ("--set", "PATH=VALUE", "change this setting of the topology, such as services.web.group.2.monitor=5s"),
+        ("--file", "PATH=FILE", "give the file PATH of the nodes the content of your FILE"),
+    ):
+        replay.add_argument(name, action="append", default=[], metavar=metavar, help=f"{text}; may be repeated")
+    add_deb(replay)
+    replay.add_argument("--release", choices=get_args(Release), help="use this Debian release in the guests")
+    _add_workers(replay)
     _add_machines(replay, by_schedule=True)
+
+
+def _add_triage(chaos: Commands) -> None:
+    from fenceline.machines import drivers
+
+    triage = chaos.add(
+        "triage",
+        lazy("nightly", "triage"),
+        "shrink a failure, measure its rate, and test a remedy",
+        "Takes each cause of the failure through the steps that a campaign does. To resume, give the same --output.\n"
+        "exit status: 1 it failed again; 2 it could not run; 3 it did not fail again.",
+        is_check=True,
+    )
+    _add_schedule(triage)
+    triage.add_argument(
+        "--for",
+        dest="time",
+        type=seconds,
+        default=3600.0,
+        metavar="TIME",
+        help="start no run after this time (default: 1h)",
+    )
+    triage.add_argument("--driver", choices=drivers.driver_names(), help="the driver (default: the schedule's)")
+    _add_baseline_option(triage)
+    _add_workers(triage)
+    triage.add_argument("-o", "--output", metavar="DIR", help="its folder (default: a new one in reports/chaos)")
 
 
 def _add_shrink(chaos: Commands) -> None:
@@ -157,7 +216,7 @@ def _add_shrink(chaos: Commands) -> None:
         lazy("chaos", "shrink"),
         "reduce a failing schedule to a minimal one, and write it as a feature",
         "Repeats the schedule to measure its failure rate. Then removes faults, simplifies parameters and shortens\n"
-        "the times. A change is kept if the same invariant is still violated about as often.\n"
+        "the times. A change is kept if the same cause still does the same harm about as often.\n"
         "exit status: 1 it failed again; 2 it could not run; 3 it did not fail again.",
         is_check=True,
     )
@@ -191,9 +250,9 @@ def _add_nightly(chaos: Commands) -> None:
     nightly = chaos.add(
         "nightly",
         lazy("nightly", "nightly"),
-        "run a campaign from a plan, and write its report",
+        "run a campaign from a plan, triage its findings, and write its report",
         "To resume an interrupted campaign, even after kill -9, give the same --output.\n"
-        "exit status: 0 no finding outside the baseline; 1 a finding outside it; 2 it could not run;\n"
+        "exit status: 0 every finding is accepted or open; 1 a finding fails the campaign; 2 it could not run;\n"
         "3 inconclusive, for example because an episode is BROKEN (the last lines say why); 130 interrupted.",
         is_check=True,
     )
@@ -202,15 +261,12 @@ def _add_nightly(chaos: Commands) -> None:
     )
     _add_baseline_option(nightly)
     nightly.add_argument("--seed", type=natural, metavar="N", help="the seed (default: the plan's)")
+    _add_workers(nightly, "the plan's")
     nightly.add_argument(
-        "-j", "--jobs", type=positive, metavar="N", help="how many clusters to run in parallel (default: the plan's)"
+        "--fail-on-open",
+        action="store_true",
+        help="also fail on findings that need several faults and harm only availability",
     )
-    nightly.add_argument(
-        "--scheduler",
-        metavar="ADDRESS",
-        help="run the episodes on the fleet of this scheduler, such as tls://host:8786",
-    )
-    _add_certificates_option(nightly, "client")
     nightly.add_argument(
         "--alluredir",
         type=Path,
@@ -240,21 +296,14 @@ def _add_accept(chaos: Commands) -> None:
         "accept",
         lazy("baseline", "accept"),
         "add a campaign's finding to the baseline",
-        "An accepted finding no longer fails a campaign. The file's comments and other entries are kept.\n"
-        "example: fenceline chaos accept 3f9a0c51d2 --fault partition --reason 'VRRP has no fencing'",
+        "An accepted finding no longer fails a campaign, unless it does other harm, or lasts 1.5 times as long.\n"
+        "The file's comments and other entries are kept.\n"
+        "example: fenceline chaos accept 3f9a0c51d2 --reason 'fixed in the next release'",
     )
     accept.add_argument("findings", nargs="+", metavar="FINDING", help="the id that the campaign printed")
     accept.add_argument("--reason", required=True, metavar="TEXT", help="why the finding is accepted")
     accept.add_argument(
         "--until", type=_date, metavar="DATE", help="the last day on which it is accepted, as YYYY-MM-DD in UTC"
-    )
-    accept.add_argument(
-        "--fault",
-        dest="faults",
-        action="append",
-        default=[],
-        metavar="NAME",
-        help="a fault of the finding that is needed to cause it; may be repeated (default: all of its faults)",
     )
     _add_baseline_option(accept)
     accept.add_argument(
@@ -345,7 +394,7 @@ def _add_worker(commands: Commands) -> None:
         "--driver",
         choices=drivers.driver_names(),
         default=drivers.AUTO,
-        help="the driver of the machines (default: auto)",
+        help="the driver of the machines, unless a campaign's plan names one (default: auto)",
     )
     worker.add_argument("--name", help="the worker's name (default: the host's name)")
     worker.add_argument(

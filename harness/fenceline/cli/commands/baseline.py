@@ -3,26 +3,27 @@
 from __future__ import annotations
 
 import argparse
+import math
 from collections import defaultdict
 from collections.abc import Sequence
-from dataclasses import replace
 from datetime import UTC, date, datetime
 from pathlib import Path
 
 from pydantic import ValidationError
 
-from fenceline.chaos.findings.baseline import BASELINE_FILE, Baseline, Entry, Pattern, add_entries, load_baseline
+from fenceline.chaos.findings.baseline import BASELINE_FILE, Baseline, Entry, add_entries, load_baseline
 from fenceline.chaos.findings.finding import (
     FINDINGS_FILE,
     Finding,
     FindingError,
     Violation,
-    cause_text,
-    fault_name,
     load_findings,
 )
 from fenceline.core.project import Project, current_project
 from fenceline.model.documents import errors_text
+
+#: A new entry allows this multiple of the harm that was seen, because the times differ from seed to seed.
+_MARGIN = 1.5
 
 
 def today() -> date:
@@ -61,59 +62,42 @@ def accept(args: argparse.Namespace) -> int:
     baseline = load_baseline(path, today()) if path.exists() else Baseline(path, today())
     if args.until is not None and args.until < baseline.today:
         raise FindingError(f"--until {args.until} is in the past: give {baseline.today} or a later date")
-    saved = project.campaigns.glob(f"*/{FINDINGS_FILE}")
+    saved = sorted(project.campaigns.glob(f"*/{FINDINGS_FILE}"), key=lambda file: file.stat().st_mtime)
     folders = [args.campaign] if args.campaign else [file.parent for file in saved]
-    known = {finding for folder in folders for finding in load_findings(folder)}
-    # Violations with the same topology and cause share an entry.
-    groups: dict[tuple[str, str], list[Violation]] = defaultdict(list)
+    known = [finding for folder in folders for finding in load_findings(folder)]
+    entries = []
     for finding_id in dict.fromkeys(args.findings):
         finding = _find(finding_id, known, args.campaign or project.campaigns)
         if baseline.accepts(finding):
             print(f"{finding.id} is already accepted by {baseline.describe_match(finding)}")
-            continue
-        for name in set(args.faults).difference(map(fault_name, finding.suspects)):
-            raise FindingError(f"the finding {finding.id} has no fault {name!r}: it has {cause_text(finding.suspects)}")
-        for violation in baseline.unaccepted(finding):
-            chosen = [suspect for suspect in violation.suspects if fault_name(suspect) in args.faults]
-            groups[finding.topology, cause_text(chosen or violation.suspects)].append(violation)
-    entries = [_entry(*key, violations, args.reason, args.until) for key, violations in groups.items()]
+        else:
+            entries.append(_entry(finding, baseline.unaccepted(finding), args.reason, args.until))
     if entries:
         added = add_entries(path, entries)
         print(f"added to {path}; review and commit it:\n{added}", end="")
     return 0
 
 
-def _find(finding_id: str, known: set[Finding], location: Path) -> Finding:
+def _find(finding_id: str, known: Sequence[Finding], location: Path) -> Finding:
+    """Return the finding with the harm that it had in the last campaign of ``known``."""
     findings = [finding for finding in known if finding.id == finding_id]
     if not findings:
         raise FindingError(
             f"no finding {finding_id!r} in {location}: name the campaign's folder with --campaign. If it ran in CI, "
             "download its artifacts first"
         )
-    if len(findings) > 1:
+    if len({(finding.topology, finding.key) for finding in findings}) > 1:
         raise FindingError(f"different findings in {location} have the id {finding_id}: write the entry by hand")
-    if not findings[0].is_acceptable:
-        raise FindingError(f"the kind of a violation of {finding_id} was not recorded: run a new campaign")
-    return findings[0]
+    if not findings[-1].cause:
+        raise FindingError(f"the cause of {finding_id} was not recorded: run a new campaign")
+    return findings[-1]
 
 
-def _entry(topology: str, cause: str, violations: Sequence[Violation], reason: str, until: date | None) -> Entry:
-    patterns: dict[str, tuple[Pattern, ...]] = defaultdict(tuple)
-    for violation in sorted({replace(violation, suspects=()) for violation in violations}):
-        pattern = Pattern(
-            kind=violation.kind,
-            service=violation.service or None,
-            nodes=violation.nodes or None,
-            after_safety_violation=violation.after_safety_violation,
-        )
-        patterns[violation.invariant] += (pattern,)
-    try:
-        entry = Entry(reason=reason, until=until, topologies=(topology,), causes=(cause,), violations=patterns)
-    except ValidationError as error:
-        raise FindingError(errors_text(f"the finding on {topology} cannot be accepted", error)) from error
+def _entry(finding: Finding, violations: Sequence[Violation], reason: str, until: date | None) -> Entry:
+    harm: dict[str, dict[str, float]] = defaultdict(dict)
     for violation in violations:
-        if not entry.matches(topology, violation):
-            raise FindingError(
-                f"{cause} began after the violation ({violation}) did: name one of the other faults with --fault too"
-            )
-    return entry
+        harm[violation.invariant][violation.kind] = math.ceil(_MARGIN * violation.seconds)
+    try:
+        return Entry(reason=reason, until=until, topologies=(finding.topology,), cause=finding.key, harm=harm)
+    except ValidationError as error:
+        raise FindingError(errors_text(f"the finding on {finding.topology} cannot be accepted", error)) from error

@@ -1,8 +1,8 @@
-"""The commands ``chaos run``, ``replay``, ``shrink`` and ``coverage``.
+"""The commands ``chaos run``, ``shrink`` and ``coverage``.
 
 A schedule is a list of faults with their times, generated from a seed and a profile (weights of faults). An episode is
 one run of a schedule on a cluster. A soak test runs many episodes on the same cluster, and samples figures such as
-memory use after each. Shrinking reduces a failing schedule to a smaller one that still violates the same invariant.
+memory use after each. Shrinking reduces a failing schedule to a smaller one that still fails for the same cause.
 
 The history is an SQLite database of earlier episodes. ``--keep`` selects a soak test.
 """
@@ -10,7 +10,6 @@ The history is an SQLite database of earlier episodes. ``--keep`` selects a soak
 from __future__ import annotations
 
 import argparse
-import contextlib
 import sqlite3
 from collections.abc import Iterator
 from contextlib import contextmanager
@@ -160,7 +159,7 @@ def run(args: argparse.Namespace) -> int:
                 if soak and not sample_soak(soak, runner.pool, outcomes[-1]):
                     break
     except (KeyboardInterrupt, DiskFullError) as cause:
-        status = _stopped(cause, outcomes)
+        status = stopped(cause, outcomes)
     except FencelineError as error:  # A failed teardown must not lose the earlier results.
         if not outcomes:
             raise
@@ -168,10 +167,10 @@ def run(args: argparse.Namespace) -> int:
     if soak:
         for line in soak.trends():
             print(line)
-    return _exit_status(print_outcomes(outcomes), status)
+    return exit_status(print_outcomes(outcomes), status)
 
 
-def _stopped(cause: KeyboardInterrupt | DiskFullError, outcomes: list[Outcome]) -> int:
+def stopped(cause: KeyboardInterrupt | DiskFullError, outcomes: list[Outcome]) -> int:
     """Say why the episodes stopped early and return the exit status. Raise ``cause`` if no episode finished.
 
     An episode that was judged just before Ctrl-C is added to ``outcomes``.
@@ -189,7 +188,7 @@ def _stopped(cause: KeyboardInterrupt | DiskFullError, outcomes: list[Outcome]) 
     return INTERRUPTED
 
 
-def _exit_status(verdict_status: int, stop_status: int) -> int:
+def exit_status(verdict_status: int, stop_status: int) -> int:
     """Combine two exit statuses. A violated invariant takes precedence over the reason for stopping early."""
     return verdict_status if verdict_status == VIOLATED else stop_status or verdict_status
 
@@ -209,35 +208,17 @@ def sample_soak(soak: Soak, pool: ClusterPool, outcome: Outcome) -> bool:
     return True
 
 
-def replay(args: argparse.Namespace) -> int:
-    """Run a schedule again, ``args.times`` times."""
-    from fenceline.chaos.schedule import check_schedule, topology_of
-    from fenceline.replay.saved_run import NotReplayableError, differences, load_saved
-    from fenceline.report.history import NAME
+def checked_schedule(args: argparse.Namespace, project: Project) -> Schedule:
+    """Return the schedule that ``args.schedule`` names, on the driver ``args.driver`` if that is given.
 
-    project, schedule = current_project(), load_schedule_or_run(args.schedule)
-    topology = topology_of(schedule, project.topologies)
-    check_schedule(schedule, topology, args.schedule)
-    path = latest_run(project.runs) if args.schedule == LATEST else Path(args.schedule)
-    with contextlib.suppress(NotReplayableError):  # only a run in virtual time records what it depends on
-        for difference in differences(load_saved(path if path.is_dir() else path.parent), topology, log_progress):
-            log_progress(f"this installation differs in {difference}")
-    folder, outcomes, status = output_folder(project, args.output, "replay"), [], 0
-    try:
-        with console_runner(
-            folder,
-            project,
-            args.driver or schedule.driver,
-            args.libvirt_uri,
-            project.runs.parent / NAME,
-            time_scale=args.time_scale,
-        ) as runner:
-            for number in range(args.times):
-                log_progress(f"{number + 1} of {args.times}")
-                outcomes.append(runner.run(schedule, f"fenceline chaos replay {args.schedule}"))
-    except (KeyboardInterrupt, DiskFullError) as cause:
-        status = _stopped(cause, outcomes)
-    return _exit_status(print_outcomes(outcomes), status)
+    Raises:
+        FencelineError, TopologyError: See ``load_schedule_or_run``; also if it does not fit its topology.
+    """
+    from fenceline.chaos.schedule import check_schedule, topology_of
+
+    schedule = load_schedule_or_run(args.schedule)
+    check_schedule(schedule, topology_of(schedule, project.topologies), args.schedule)
+    return schedule.model_copy(update={"driver": args.driver or schedule.driver})
 
 
 def load_schedule_or_run(name: str) -> Schedule:
@@ -334,17 +315,17 @@ def shrink(args: argparse.Namespace) -> int:
 
     from fenceline.chaos.anchoring import moments_before
     from fenceline.chaos.feature_writer import FailingSchedule, feature_text
-    from fenceline.chaos.schedule import SCHEDULE_FILE, check_schedule, dump_schedule, topology_of
+    from fenceline.chaos.schedule import SCHEDULE_FILE, dump_schedule, topology_of
     from fenceline.chaos.shrink import Shrinker
     from fenceline.machines.drivers import is_repeatable
     from fenceline.report.history import NAME
 
-    project, schedule = current_project(), load_schedule_or_run(args.schedule)
+    project = current_project()
+    schedule = checked_schedule(args, project)
     topology = topology_of(schedule, project.topologies)
-    check_schedule(schedule, topology, args.schedule)
     folder = output_folder(project, args.output, "shrink")
     deadline_s = HOST_CLOCK.now() + args.time
-    driver = args.driver or schedule.driver
+    driver = schedule.driver
     # In virtual time a repetition would be identical.
     times = args.times or (1 if is_repeatable(driver, args.libvirt_uri) else _REPETITIONS)
     with console_runner(
@@ -357,13 +338,14 @@ def shrink(args: argparse.Namespace) -> int:
             log_progress,
             lambda outcome, number: moments_before(outcome, number, schedule.service),
             times,
-        ).shrink(schedule, args.invariant)
+        ).shrink(schedule, lambda finding: not args.invariant or finding.violates(args.invariant))
+    invariant = args.invariant or result.finding.violations[0].invariant
     feature = Path(args.feature) if args.feature else folder / "found.feature"
     notes = [
         f"shrunk from {args.schedule}: {len(schedule.actions)} actions to {len(result.schedule.actions)} in "
         f"{result.runs} runs" + (", until the time limit" if result.timed_out else "")
     ]
-    text = feature_text(FailingSchedule(result.schedule, result.invariant, str(result.after)), topology, notes)
+    text = feature_text(FailingSchedule(result.schedule, invariant, str(result.after)), topology, notes)
     try:
         replace_file(folder / SCHEDULE_FILE, dump_schedule(result.schedule))
         feature.parent.mkdir(parents=True, exist_ok=True)
@@ -371,7 +353,7 @@ def shrink(args: argparse.Namespace) -> int:
     except OSError as error:
         raise HostError(f"{error.filename}: {error.strerror}; name another place with --output or --feature") from error
     print(
-        f"{result.invariant} is violated in {result.before} runs with {len(schedule.actions)} actions, and in "
+        f"{invariant} is violated in {result.before} runs with {len(schedule.actions)} actions, and in "
         f"{result.after} with {len(result.schedule.actions)}:"
     )
     print("\n".join(f"  {action}" for action in result.schedule.actions))

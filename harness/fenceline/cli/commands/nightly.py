@@ -1,7 +1,7 @@
-"""The command ``chaos nightly``: it runs a campaign, confirms its findings and writes its report.
+"""The commands ``chaos nightly`` and ``chaos triage``: they run episodes, triage the findings, and write a report.
 
-A campaign is a long, resumable series of chaos episodes, which are runs with generated faults. A finding is one
-incident with its violations and suspected faults. The baseline lists the findings that are accepted.
+A campaign is a long, resumable series of chaos episodes, which are runs with generated faults. A finding is one cause
+of failures on one topology. The baseline lists the findings that are accepted.
 """
 
 from __future__ import annotations
@@ -9,49 +9,62 @@ from __future__ import annotations
 import argparse
 import contextlib
 import functools
-from collections.abc import Callable
+import sqlite3
+from collections import defaultdict
+from collections.abc import Callable, Sequence
 from dataclasses import replace
+from datetime import UTC, datetime
 from pathlib import Path
-from typing import TYPE_CHECKING
 
-from fenceline.cli.commands.baseline import accept_options, project_baseline
-from fenceline.cli.commands.chaos import INTERRUPTED, VIOLATED, output_folder, profile_folders, reap_dead
+from fenceline.chaos.campaign import Campaign
+from fenceline.chaos.campaign_store import STORE_FILE, CampaignStore, Episode
+from fenceline.chaos.experiment import Experiment, ExperimentPlan, Trials
+from fenceline.chaos.findings.baseline import Baseline
+from fenceline.chaos.findings.finding import save_findings
+from fenceline.chaos.findings.triage import Triage, confirm
+from fenceline.chaos.generation.generator import ScheduleGenerator
+from fenceline.chaos.history import KnownFinding, open_chaos_history
+from fenceline.chaos.plan import Plan, load_plan
+from fenceline.chaos.profile import load_profile
+from fenceline.chaos.results.allure import write_allure
+from fenceline.chaos.results.page import campaign_page
+from fenceline.chaos.results.summary import CampaignSummary, junit
+from fenceline.chaos.schedule import dump_schedule
+from fenceline.chaos.workers import process
+from fenceline.chaos.workers.fleet import Fleet
+from fenceline.chaos.workers.identity import identity
+from fenceline.chaos.workers.pool import WorkerPool
+from fenceline.cli.commands import baseline as baselines
+from fenceline.cli.commands.chaos import (
+    INCONCLUSIVE,
+    INTERRUPTED,
+    VIOLATED,
+    checked_schedule,
+    output_folder,
+    profile_folders,
+    reap_dead,
+)
 from fenceline.cli.commands.cluster import interrupt_on_termination, log_progress, provisioned_topology
 from fenceline.core.disk_space import reporting_full_disk, require_space
 from fenceline.core.errors import HostError
 from fenceline.core.interrupts import uninterrupted
 from fenceline.core.paths import confined, replace_file
 from fenceline.core.project import Project, current_project
-
-if TYPE_CHECKING:
-    from fenceline.chaos.campaign_store import CampaignStore
-    from fenceline.chaos.findings.baseline import Baseline
-    from fenceline.chaos.findings.finding import Finding
-    from fenceline.chaos.generation.generator import ScheduleGenerator
-    from fenceline.chaos.plan import Plan
-    from fenceline.chaos.results.summary import CampaignSummary
-    from fenceline.chaos.workers.pool import WorkerPool
+from fenceline.model.load import name_for_schedules
+from fenceline.report.allure_html import RESULTS
+from fenceline.report.history import NAME
+from fenceline.report.retention import delete_expired
+from fenceline.scenario.project_topologies import tested_topology_names
 
 
 def nightly(args: argparse.Namespace) -> int:
     """Start or resume the campaign of a plan, and write its report."""
-    from fenceline.chaos.campaign import Campaign
-    from fenceline.chaos.campaign_store import CampaignStore
-    from fenceline.chaos.plan import load_plan
-    from fenceline.chaos.results.summary import CampaignSummary
-    from fenceline.chaos.workers.pool import WorkerPool
-    from fenceline.chaos.workers.process import worker_command
-    from fenceline.report.history import NAME
-    from fenceline.report.retention import delete_expired
-    from fenceline.scenario.project_topologies import tested_topology_names
-
     project = current_project()
     plan = load_plan(args.plan, lambda: tested_topology_names(project))
-    baseline = project_baseline(project, args.baseline)
-    if args.jobs:
-        plan = plan.model_copy(update={"clusters": args.jobs})
+    baseline = baselines.project_baseline(project, args.baseline)
     if args.seed is not None:
         plan = plan.model_copy(update={"seed": args.seed})
+    args.jobs = args.jobs or plan.clusters
     folder = output_folder(project, args.output, Path(args.plan).stem)
     delete_expired(project, log_progress)
     require_space(folder)
@@ -59,56 +72,154 @@ def nightly(args: argparse.Namespace) -> int:
     generator_for = _generators(plan, project)
     store = CampaignStore(folder, plan)
     store.check(project.topologies)
-    workers: Fleet | WorkerPool
-    if args.scheduler:
-        from fenceline.chaos.workers.fleet import Fleet
-        from fenceline.chaos.workers.identity import identity
-
-        workers = Fleet(args.scheduler, identity(), log_progress, certificates=args.certificates)
-    else:
-        workers = WorkerPool(worker_command(plan.driver, history), plan.clusters)
+    workers = _workers(args, plan.driver, history)
     interrupt_on_termination()
     given = {"baseline": args.baseline, "seed": args.seed, "alluredir": args.alluredir}
     options = "".join(f" --{name} {value}" for name, value in given.items() if value is not None)
+    options += " --fail-on-open" * args.fail_on_open
     log_progress(f"{folder}: to resume: fenceline chaos nightly {args.plan}{options} --output {folder}")
     log_progress(f"topologies: {', '.join(plan.topologies)}")
-    campaign = Campaign(
-        folder,
-        plan,
-        store,
-        workers,
-        generator_for,
-        reap_dead,
-        log_progress,
-        on_stop=lambda: log_progress("stopping: the running episodes are ended and their machines are removed"),
-    )
-    confirmations: dict[Finding, str] = {}
+    episodes_plan = plan.model_copy(update={"time": plan.time * (1 - plan.triage)})
+    campaign = Campaign(folder, episodes_plan, store, workers, generator_for, reap_dead, log_progress, on_stop=_on_stop)
+    known, trials, triage = _known_findings(history), Trials(), None
     is_interrupted, is_complete = False, False
     try:
         campaign.run()
-        for driver, times in plan.confirm.items():
+        triage = _triage_of(store, baseline, known, trials, project)
+        limits = ExperimentPlan(plan.driver, plan.length, plan.time * plan.triage, plan.disk, plan.hang_timeout)
+        run_study(triage.study, trials, confined(folder, "triage"), limits, args)
+        for driver, seeds in plan.confirm.items():
+            cases = triage.unaccepted(triage.study(trials)[0])
+            study = functools.partial(confirm, cases, driver, seeds)
             # Another driver may need the whole host for one cluster.
-            confirming_workers = WorkerPool(
-                worker_command(driver, history), plan.clusters if driver == plan.driver else 1
-            )
-            confirm(folder, plan, store, baseline, confirming_workers, driver, times, confirmations)
+            alone = argparse.Namespace(scheduler=None, jobs=args.jobs if driver == plan.driver else 1)
+            unlimited = replace(limits, driver=driver, time=float("inf"))
+            run_study(study, trials, confined(folder, f"again-{driver}"), unlimited, alone)
         is_complete = True
     except KeyboardInterrupt:
         is_interrupted = True
         log_progress(f"interrupted: finished episodes are kept; resume with the same command and --output {folder}")
     finally:
         with uninterrupted(), contextlib.closing(store):
+            triage = triage or _triage_of(store, baseline, known, trials, project)
+            cases, fixed = triage.results(trials)
+            for driver, seeds in plan.confirm.items():
+                confirm(triage.unaccepted(cases), driver, seeds, trials)
             summary = CampaignSummary(
                 folder.name,
-                list(store.episodes()),
+                triage.episodes,
                 baseline,
                 plan.min_decided,
-                confirmations,
-                accept_options(project, folder, baseline.path),
+                cases,
+                known,
+                fixed,
+                _limits(plan, generator_for),
+                args.fail_on_open,
+                baselines.accept_options(project, folder, baseline.path),
                 was_stopped=not is_complete,
             )
             write_reports(folder, summary, history, args.alluredir)
     return INTERRUPTED if is_interrupted and summary.status != VIOLATED else summary.status
+
+
+def triage(args: argparse.Namespace) -> int:
+    """Run a schedule, triage its findings even if the baseline accepts them, and write the report."""
+    project = current_project()
+    schedule = checked_schedule(args, project)
+    folder, trials = output_folder(project, args.output, "triage"), Trials()
+    begun, accepted = (
+        datetime.now(UTC).isoformat(timespec="seconds"),
+        baselines.project_baseline(project, args.baseline),
+    )
+
+    @functools.cache
+    def triage_of_run() -> Triage:
+        (outcome,) = trials.outcomes([schedule])
+        episode = Episode(0, dump_schedule(schedule), begun, outcome, outcome.seconds)
+        others = tuple(each for each in accepted.entries if not any(map(each[1].has_cause, episode.findings)))
+        return Triage([episode], replace(accepted, entries=others), project.topologies)
+
+    interrupt_on_termination()
+    log_progress(f"to resume: the same command with --output {folder}")
+    plan = ExperimentPlan(schedule.driver, schedule.length, args.time)
+    run_study(lambda trials: triage_of_run().study(trials), trials, folder, plan, args)
+    if trials.wanted_by(lambda _: triage_of_run()):
+        raise HostError("the time was over before the first run: raise --for")
+    episodes, (cases, _) = triage_of_run().episodes, triage_of_run().results(trials)
+    if not cases:
+        outcome = trials.outcomes([schedule])[0]
+        print(f"{outcome.verdict}: {outcome.reason}\nThese faults violate no invariant, so there is nothing to triage.")
+        return INCONCLUSIVE
+    baseline = triage_of_run().baseline
+    options, history = baselines.accept_options(project, folder, baseline.path), project.runs.parent / NAME
+    summary = CampaignSummary(
+        folder.name, episodes, baseline, 1, cases, _known_findings(history), accept_options=options
+    )
+    write_reports(folder, summary, history)
+    return VIOLATED
+
+
+def run_study(
+    study: Callable[[Trials], object], trials: Trials, folder: Path, plan: ExperimentPlan, args: argparse.Namespace
+) -> None:
+    """Run in ``folder`` what ``study`` asks for, on the workers that ``args.jobs`` or ``args.scheduler`` name."""
+    if not (wanted := trials.wanted_by(study)):
+        return
+    with contextlib.closing(CampaignStore(folder, plan)) as store:
+        store.check(current_project().topologies, [schedule.topology for schedule in wanted])
+        # Variations and repetitions would distort the project's history.
+        workers = _workers(args, plan.driver, folder / NAME)
+        log_progress(f"experiments on {plan.driver}: {folder}")
+        Experiment(
+            folder,
+            plan,
+            store,
+            workers,
+            None,
+            reap_dead,
+            log_progress,
+            origin="an experiment",
+            on_stop=_on_stop,
+            study=study,
+            trials=trials,
+        ).run()
+
+
+def _on_stop() -> None:
+    log_progress("stopping: the running episodes are ended and their machines are removed")
+
+
+def _workers(args: argparse.Namespace, driver: str, history: Path) -> Fleet | WorkerPool:
+    if args.scheduler:
+        return Fleet(args.scheduler, identity(), log_progress, certificates=args.certificates)
+    return WorkerPool(process.worker_command(driver, history), args.jobs or 1)
+
+
+def _known_findings(history: Path) -> dict[str, KnownFinding]:
+    try:
+        with reporting_full_disk(history.parent), open_chaos_history(history) as chaos_history:
+            return chaos_history.findings()
+    except (sqlite3.Error, OSError) as error:
+        raise HostError(f"{history}: not a usable history: {error}") from error
+
+
+def _triage_of(
+    store: CampaignStore, baseline: Baseline, known: dict[str, KnownFinding], trials: Trials, project: Project
+) -> Triage:
+    episodes = list(store.episodes())
+    trials.add(episodes)
+    topologies = {episode.topology for episode in episodes}
+    own = {key: each for key, each in known.items() if each.reproducer and each.reproducer.topology in topologies}
+    return Triage(episodes, baseline, project.topologies, own)
+
+
+def _limits(plan: Plan, generator_for: Callable[[str, str], ScheduleGenerator]) -> dict[str, Sequence[str]]:
+    """Return the topologies of ``plan`` for each of their limits, which is described in one line."""
+    names = defaultdict(list)
+    for name in plan.topologies:
+        for limit in generator_for(name, min(plan.profiles)).topology.limits:
+            names[f"{', '.join(limit.faults)}. {limit.reason}"].append(name)
+    return dict(names)
 
 
 def _generators(plan: Plan, project: Project) -> Callable[[str, str], ScheduleGenerator]:
@@ -116,9 +227,6 @@ def _generators(plan: Plan, project: Project) -> Callable[[str, str], ScheduleGe
 
     All combinations of the plan are loaded now, so that an error is reported before anything is built.
     """
-    from fenceline.chaos.generation.generator import ScheduleGenerator
-    from fenceline.chaos.profile import load_profile
-    from fenceline.model.load import name_for_schedules
 
     @functools.cache
     def generator_for(topology: str, profile: str) -> ScheduleGenerator:
@@ -135,77 +243,22 @@ def _generators(plan: Plan, project: Project) -> Callable[[str, str], ScheduleGe
     return generator_for
 
 
-def confirm(
-    folder: Path,
-    plan: Plan,
-    store: CampaignStore,
-    baseline: Baseline,
-    workers: WorkerPool,
-    driver: str,
-    times: int,
-    confirmations: dict[Finding, str],
-) -> None:
-    """Run each finding outside ``baseline`` ``times`` times on ``driver``, and add the result to ``confirmations``."""
-    from fenceline.chaos.campaign_store import CampaignStore
-    from fenceline.chaos.confirmation import (
-        Confirmation,
-        ConfirmPlan,
-        confirmation_schedules,
-        confirmation_summaries,
-        schedules_to_confirm,
-    )
-
-    findings = schedules_to_confirm(store.episodes(), baseline)
-    if not findings:
-        return
-    confirm_plan = ConfirmPlan(driver, plan.length, plan.disk, plan.hang_timeout)
-    confirm_folder = confined(folder, f"again-{driver}")
-    confirm_store = CampaignStore(confirm_folder, confirm_plan)
-    confirm_store.check(current_project().topologies, [finding.topology for finding in findings])
-    schedules = confirmation_schedules(
-        findings.values(),
-        driver,
-        times,
-        [episode.schedule for episode in confirm_store.episodes()],
-    )
-    log_progress(f"confirming the findings on {driver}: {len(schedules)} episodes")
-    try:
-        Confirmation(
-            confirm_folder,
-            replace(confirm_plan, episodes=len(schedules)),
-            confirm_store,
-            workers,
-            None,
-            reap_dead,
-            log_progress,
-            origin="fenceline chaos nightly, confirmation",
-            schedules=schedules,
-        ).run()
-    finally:
-        for finding, text in confirmation_summaries(findings, driver, confirm_store.episodes()).items():
-            confirmations[finding] = f"{confirmations[finding]}; {text}" if finding in confirmations else text
-        confirm_store.close()
-
-
 def write_reports(folder: Path, summary: CampaignSummary, history: Path, allure: Path | None = None) -> None:
     """Write the campaign's reports into ``folder``, and print its summary. Allure's may go to ``allure`` instead.
 
     Raises:
         HostError: If the history or a report cannot be written. The summary is printed all the same.
     """
-    from fenceline.chaos.campaign_store import STORE_FILE
-    from fenceline.chaos.findings.finding import save_findings
-    from fenceline.chaos.history import open_chaos_history
-    from fenceline.chaos.results.allure import write_allure
-    from fenceline.chaos.results.page import campaign_page
-    from fenceline.chaos.results.summary import junit
-    from fenceline.report.allure_html import RESULTS
 
     try:
         with reporting_full_disk(history.parent), open_chaos_history(history) as chaos_history:
             page = campaign_page(summary, chaos_history, folder)
+            now = datetime.now(UTC).isoformat(timespec="seconds")
+            fixed = (replace(summary.known[key], reproducer=None, fixed=now) for key in summary.fixed)
+            for record in (*(finding.record for finding in summary.findings), *fixed):
+                chaos_history.record_finding(record)
         with reporting_full_disk(folder):
-            save_findings(folder, (item.finding for item in summary.findings))
+            save_findings(folder, (item.case.finding for item in summary.findings))
             replace_file(folder / "junit.xml", junit(summary))
             replace_file(folder / "report.html", page)
             write_allure(summary, allure or confined(folder, RESULTS))

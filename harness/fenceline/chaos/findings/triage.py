@@ -1,0 +1,294 @@
+"""Triage takes a finding through three steps: a minimal schedule, its rate over seeds, and a tested remedy.
+
+Its functions are studies: see ``fenceline.chaos.experiment``. They return what the runs so far allow.
+"""
+
+from __future__ import annotations
+
+import contextlib
+from collections import defaultdict
+from collections.abc import Iterable, Iterator, Sequence
+from dataclasses import dataclass, field, replace
+from functools import cached_property
+from pathlib import Path
+
+from fenceline.chaos.campaign_store import Episode
+from fenceline.chaos.experiment import OutOfTime, Rate, Trials, rate_of, seeded, varied
+from fenceline.chaos.feature_writer import FailingSchedule, feature_text
+from fenceline.chaos.findings.baseline import Baseline
+from fenceline.chaos.findings.finding import Finding, longest
+from fenceline.chaos.generation.generator import ScheduleGenerator
+from fenceline.chaos.history import KnownFinding
+from fenceline.chaos.outcome import Outcome
+from fenceline.chaos.profile import load_profile
+from fenceline.chaos.schedule import Schedule, parse_schedule, topology_of
+from fenceline.chaos.shrink import NotReproducedError, Shrinker
+from fenceline.core.errors import FencelineError
+from fenceline.machines.drivers import is_repeatable
+from fenceline.model.documents import parse_yaml
+from fenceline.model.load import TopologyError
+from fenceline.model.topology import Topology
+from fenceline.model.units import format_duration
+from fenceline.model.verdict import Verdict
+from fenceline.report.changes import flat_settings
+
+#: The seeds for a rate. They suffice for a remedy only if the placebo fails with all of them.
+_SEEDS = 3
+#: The seeds for a remedy whose placebo sometimes passes.
+_MORE_SEEDS = 8
+#: How many changes are tried as a remedy.
+_MAX_CHANGES = 3
+#: The placebo lengthens each boot by this much. That shifts all timers, as any change does, and cures nothing.
+_PLACEBO_S = 0.1
+_BASIC_LENGTH_S = 30.0
+
+
+@dataclass
+class Case:
+    """A finding, its episodes, and what triage has learned about it.
+
+    Attributes:
+        finding: It has the harm of all ``episodes``, and the faults of the smallest schedule so far.
+        schedule: The smallest schedule that has shown it, and ``folder`` the run folder of that schedule.
+        is_minimal: Whether each action of ``schedule`` is needed. Without a reproduction, none was removed.
+        is_shrunk: Whether ``schedule`` is final.
+        rate: How often it recurred with other seeds.
+        remedy: The lines of a diff of the topology that ends it.
+        notes: The evidence for the remedy, why others were rejected, and the runs on other drivers.
+        scenario: ``schedule`` as a feature, once ``Triage.results`` has added it.
+    """
+
+    finding: Finding
+    episodes: Sequence[Episode]
+    schedule: Schedule
+    folder: str
+    is_minimal: bool = False
+    is_reproduced: bool = True
+    is_shrunk: bool = False
+    rate: Rate | None = None
+    remedy: Sequence[str] = ()
+    notes: list[str] = field(default_factory=list)
+    scenario: str = ""
+
+    @property
+    def fault_count(self) -> int:
+        """How many faults it needs, as far as is known."""
+        return len(self.schedule.actions) if self.is_reproduced else len(self.finding.faults)
+
+    @property
+    def is_reliable(self) -> bool:
+        """Whether ``schedule`` has shown it with every seed."""
+        return self.rate == Rate(_SEEDS, _SEEDS)
+
+    def recurs_in(self, outcome: Outcome) -> bool:
+        """Return whether ``outcome`` has this finding."""
+        return any(finding.repeats(self.finding) for finding in outcome.all_findings)
+
+
+def cases_of(episodes: Iterable[Episode], baseline: Baseline) -> list[Case]:
+    """Return a case for each finding of ``episodes``, the worst first. It starts from the most telling episode."""
+
+    def rank(finding: Finding) -> tuple[bool, bool, int]:
+        unaccepted = baseline.unaccepted(finding)
+        return not unaccepted, not any(each.is_safety for each in unaccepted), len(finding.faults)
+
+    occurrences: dict[str, list[tuple[Finding, Episode]]] = defaultdict(list)
+    for episode in episodes:
+        for finding in episode.findings:
+            occurrences[finding.id].append((finding, episode))
+    cases = []
+    for group in occurrences.values():
+        finding, episode = min(group, key=lambda occurrence: rank(occurrence[0]))
+        harm = longest([*finding.violations, *(violation for each, _ in group for violation in each.violations)])
+        schedule = parse_schedule(parse_yaml(episode.schedule), "campaign")
+        own = list({each.number: each for _, each in group}.values())
+        cases.append(
+            Case(replace(finding, violations=harm), own, schedule, episode.outcome.folder if episode.outcome else "")
+        )
+    return sorted(cases, key=lambda case: rank(case.finding))
+
+
+@dataclass
+class Triage:
+    """The triage of the findings in ``episodes`` that ``baseline`` does not accept.
+
+    Attributes:
+        project_folders: The project's topology folders.
+        known: The findings of earlier campaigns by their ids, whose reproducers are run again.
+    """
+
+    episodes: Sequence[Episode]
+    baseline: Baseline
+    project_folders: Sequence[Path] = ()
+    known: dict[str, KnownFinding] = field(default_factory=dict)
+    #: The results of ``_varied``, because a study is called often.
+    _variations: dict[tuple[str, int, tuple[str, ...]], Schedule | None] = field(default_factory=dict)
+
+    @cached_property
+    def _untriaged(self) -> list[Case]:
+        return cases_of(self.episodes, self.baseline)
+
+    def study(self, trials: Trials) -> tuple[list[Case], list[str]]:
+        """Return the cases, and the ids of the known findings that are fixed.
+
+        All cases are shrunk first, because the gate depends on that.
+        """
+        merged: dict[str, Case] = {}
+        for case in (self._shrunk(case, trials) for case in self._untriaged):
+            # Without their idle faults, several symptoms may turn out to be the same.
+            if other := merged.get(case.finding.id):
+                best = min(other, case, key=lambda each: (not each.is_minimal, each.fault_count))
+                harm = longest([*best.finding.violations, *other.finding.violations, *case.finding.violations])
+                episodes = {each.number: each for each in (*other.episodes, *case.episodes)}.values()
+                case = replace(best, finding=replace(best.finding, violations=harm), episodes=list(episodes))
+            merged[case.finding.id] = case
+        fixed = [key for key, known in self.known.items() if key not in merged and self._is_fixed(known, trials)]
+        for case in self.unaccepted(merged.values()):
+            try:
+                others = [seeded(case.schedule, number + 1) for number in range(_SEEDS)]
+                case.rate = rate_of(trials.outcomes(others), case.recurs_in)
+                self._find_remedy(case, trials)
+            except OutOfTime:
+                case.notes.append("the triage was not finished")
+        return list(merged.values()), fixed
+
+    def unaccepted(self, cases: Iterable[Case]) -> list[Case]:
+        """Return those ``cases`` that are shrunk, and that the baseline does not accept."""
+        return [case for case in cases if case.is_shrunk and not self.baseline.accepts(case.finding)]
+
+    def _shrunk(self, case: Case, trials: Trials) -> Case:
+        original, case = case.finding, replace(case, notes=[])
+        if self.baseline.accepts(original):
+            return case
+
+        def is_wanted(finding: Finding) -> bool:
+            # If only the amount of harm is new, a schedule with the accepted amount does not show it.
+            same = replace(original, violations=finding.violations)
+            return finding.repeats(original) and not self.baseline.accepts(same)
+
+        times = 1 if is_repeatable(case.schedule.driver, None) else _SEEDS
+        shrinker = Shrinker(lambda schedule: trials.outcomes([schedule])[0], times=times, is_quick=True)
+        try:
+            result = shrinker.shrink(case.schedule, is_wanted)
+        except OutOfTime:
+            return case
+        except NotReproducedError:
+            return replace(case, is_minimal=True, is_reproduced=False, notes=["it did not recur"])
+        harm = longest([*original.violations, *result.finding.violations])
+        finding = replace(result.finding, violations=harm, topology=original.topology)
+        folder = result.last_failure.folder if result.last_failure else case.folder
+        case.is_minimal, case.is_shrunk = result.is_minimal, not result.timed_out
+        return replace(case, finding=finding, schedule=result.schedule, folder=folder)
+
+    def _is_fixed(self, known: KnownFinding, trials: Trials) -> bool:
+        """Return whether a reproducer that failed with every seed now passes with every seed."""
+        if schedule := known.reproducer and self._varied(known.reproducer, ()):
+            with contextlib.suppress(OutOfTime):
+                return _all_pass(trials.repeated(schedule, 1)) and _all_pass(trials.repeated(schedule, _SEEDS))
+        return False
+
+    def _topology(self, schedule: Schedule) -> Topology | None:
+        """Return None if the user has changed the topology, and then resumed the campaign."""
+        try:
+            return topology_of(schedule, self.project_folders)
+        except (FencelineError, TopologyError):
+            return None
+
+    def _varied(self, schedule: Schedule, settings: tuple[str, ...]) -> Schedule | None:
+        key = schedule.key, schedule.seed, settings
+        if key not in self._variations:
+            try:
+                self._variations[key] = varied(schedule, settings, self.project_folders)
+            except (FencelineError, TopologyError):
+                self._variations[key] = None
+        return self._variations[key]
+
+    # Remedies.
+
+    def _find_remedy(self, case: Case, trials: Trials) -> None:
+        if self._topology(case.schedule) is None:
+            case.notes.append("the topology has changed since, so no remedy is tried")
+            return
+        changes = [(each, remedy) for each in case.finding.changes if (remedy := self._varied(case.schedule, each))]
+        for settings, remedy in changes[:_MAX_CHANGES]:
+            is_remedy, evidence = self._test(case, remedy, trials)
+            case.notes.append(f"{'' if is_remedy else 'no remedy: '}{' '.join(settings)}: {evidence}")
+            if is_remedy:
+                case.remedy = list(self._diff(case.schedule, remedy))
+                return
+        if not changes:
+            case.notes.append("the diagnosis names no setting of the topology to try")
+
+    def _test(self, case: Case, remedy: Schedule, trials: Trials) -> tuple[bool, str]:
+        """Return whether ``remedy`` is one, and why."""
+        boot_s = topology_of(case.schedule, self.project_folders).timing.boot_s
+        placebo = self._varied(case.schedule, (f"boot_time={format_duration(boot_s + _PLACEBO_S)}",))
+        assert placebo is not None
+
+        def is_bad(outcome: Outcome) -> bool:
+            """A remedy may uncover another cause, but only one that is accepted."""
+            findings = [replace(finding, topology=remedy.topology) for finding in outcome.all_findings]
+            is_accepted = findings and all(map(self.baseline.accepts, findings)) and not case.recurs_in(outcome)
+            return outcome.verdict is not Verdict.PASS and not is_accepted
+
+        if is_bad(first := trials.repeated(remedy, 1)[0]):
+            return False, f"the run is {first.verdict}: {first.reason}"
+        for seeds in (_SEEDS, _MORE_SEEDS):
+            outcomes = trials.outcomes([seeded(arm, number) for arm in (remedy, placebo) for number in range(seeds)])
+            cured, control = rate_of(outcomes[:seeds], is_bad), rate_of(outcomes[seeds:], case.recurs_in)
+            evidence = (
+                f"{cured.failures} of {cured.runs} runs fail, and {control.failures} of {control.runs} with a placebo"
+            )
+            if cured.failures or 2 * control.failures < control.runs:
+                return False, evidence
+            is_certain = control.failures == cured.runs == seeds and case.is_reliable
+            if is_certain or cured.is_lower(control):
+                break
+        else:
+            return False, f"{evidence}, which may be chance"
+        basics = self._basic_schedules(remedy)
+        for schedule, outcome in zip(basics, trials.outcomes(basics), strict=True):
+            if is_bad(outcome):
+                fault = schedule.actions[0].fault
+                return False, f"{evidence}, but {fault} alone is then {outcome.verdict}: {outcome.reason}"
+        return True, f"{evidence}; the {len(basics)} basic scenarios pass"
+
+    def _basic_schedules(self, remedy: Schedule) -> list[Schedule]:
+        profile = load_profile("everything").model_copy(update={"mode": "survivable"})
+        generator = ScheduleGenerator(topology_of(remedy, self.project_folders), profile, remedy.service)
+        # Cases with the same remedy share these runs.
+        shared = remedy.model_dump(include={"topology", "service", "changes", "driver", "probe_interval"})
+        base = Schedule(**shared, length=_BASIC_LENGTH_S)
+        return [base.with_actions([action]) for action in generator.basic_actions()]
+
+    def _diff(self, before: Schedule, after: Schedule) -> Iterator[str]:
+        old, new = (
+            dict(flat_settings(topology_of(schedule, self.project_folders).model_dump(mode="json")))
+            for schedule in (before, after)
+        )
+        for path in (path for path in old | new if old.get(path) != new.get(path)):
+            yield from (f"{sign} {path}: {values[path]}" for sign, values in (("-", old), ("+", new)) if path in values)
+
+    def results(self, trials: Trials) -> tuple[list[Case], list[str]]:
+        """Like ``study``, with the scenario of each minimal schedule."""
+        cases, fixed = self.study(trials)
+        return [replace(case, scenario=self._scenario(case)) if case.is_minimal else case for case in cases], fixed
+
+    def _scenario(self, case: Case) -> str:
+        if (topology := self._topology(case.schedule)) is None:
+            return ""
+        rate = Rate(1, 1) + (case.rate or Rate(0, 0))
+        invariant = case.finding.violations[0].invariant
+        return feature_text(FailingSchedule(case.schedule, invariant, f"{rate.failures} of {rate.runs}"), topology)
+
+
+def confirm(cases: Iterable[Case], driver: str, seeds: int, trials: Trials) -> None:
+    """Note in each of ``cases`` how often it recurs on ``driver``, once those runs have ended."""
+    for case in cases:
+        with contextlib.suppress(OutOfTime):
+            rate = rate_of(trials.repeated(case.schedule.model_copy(update={"driver": driver}), seeds), case.recurs_in)
+            case.notes.append(f"on {driver} it recurs in {rate.failures} of {rate.runs} runs")
+
+
+def _all_pass(outcomes: Iterable[Outcome]) -> bool:
+    return all(outcome.verdict is Verdict.PASS for outcome in outcomes)

@@ -1,0 +1,139 @@
+"""The command ``chaos replay``, which runs a schedule or a scenario over several seeds, and with a variation."""
+
+from __future__ import annotations
+
+import argparse
+import contextlib
+import json
+import signal
+import subprocess
+import sys
+from pathlib import Path
+
+from fenceline.chaos.episode import saved_outcome
+from fenceline.chaos.experiment import ExperimentPlan, OutOfTime, Trials, comparison, seeded, trial_seed, varied
+from fenceline.chaos.outcome import Outcome
+from fenceline.chaos.schedule import Schedule, topology_of
+from fenceline.cli.arguments.base import LATEST
+from fenceline.cli.commands import chaos
+from fenceline.cli.commands.cluster import interrupt_on_termination, log_progress
+from fenceline.cli.commands.runs import latest_run
+from fenceline.core.disk_space import DiskFullError
+from fenceline.core.project import Project, current_project
+from fenceline.core.trust import ALLOW_EXECUTABLE, ALLOW_PATH
+from fenceline.host.process import signal_child
+from fenceline.model.documents import regular_file
+from fenceline.model.verdict import Verdict
+from fenceline.replay.saved_run import NotReplayableError, differences, load_saved
+from fenceline.report.history import NAME
+
+#: The seeds of a comparison, unless --times is given. With fewer, no difference is significant.
+_COMPARED_SEEDS = 4
+
+
+def replay(args: argparse.Namespace) -> int:
+    """Run ``args.schedule`` with ``args.times`` seeds. With a variation, run that too, and compare the two."""
+    project, settings = current_project(), _settings(args)
+    if args.deb and args.scheduler:
+        raise chaos.ChaosError("--deb names files on this host, which a fleet's workers lack: leave out --scheduler")
+    is_varied = bool(settings or args.deb)
+    seeds = args.times or (_COMPARED_SEEDS if is_varied else 1)
+    # The outcomes alternate between the unchanged and the varied runs, so that they can be compared at any time.
+    outcomes: list[Outcome] = []
+    status = 0
+    try:
+        if args.schedule.partition("::")[0].endswith((".feature", ".py")):
+            _run_scenario(args, project, settings, seeds, outcomes)
+        else:
+            _run_schedules(args, project, _schedules(args, project, settings, seeds), outcomes)
+    except (KeyboardInterrupt, DiskFullError) as cause:
+        status = chaos.stopped(cause, outcomes)
+    if not is_varied:
+        return chaos.exit_status(chaos.print_outcomes(outcomes), status)
+    print("unchanged:")
+    chaos.print_outcomes(outcomes[::2])
+    print("varied:")
+    verdict_status = chaos.print_outcomes(outcomes[1::2])
+    print("\n".join(comparison(outcomes[::2], outcomes[1::2])))
+    return chaos.exit_status(verdict_status, status)
+
+
+def _settings(args: argparse.Namespace) -> list[str]:
+    """Return the variation of ``args``, without its packages."""
+    settings = [*args.set, *([f"guest.release={args.release}"] if args.release else [])]
+    for assignment in args.file:
+        path, _, source = assignment.partition("=")
+        if not (path.startswith("/") and source):
+            raise chaos.ChaosError(f"--file {assignment}: write PATH=FILE, such as /etc/app.conf=new.conf")
+        try:
+            settings.append(f"{path}={json.dumps(regular_file(Path(source)).read_text(), ensure_ascii=False)}")
+        except (OSError, ValueError) as error:
+            raise chaos.ChaosError(f"--file {source}: not a readable text: {error}") from error
+    return settings
+
+
+def _schedules(args: argparse.Namespace, project: Project, settings: list[str], seeds: int) -> list[Schedule]:
+    arms = [schedule := chaos.checked_schedule(args, project)]
+    topology = topology_of(schedule, project.topologies)
+    path = latest_run(project.runs) if args.schedule == LATEST else Path(args.schedule)
+    with contextlib.suppress(NotReplayableError):  # only a run in virtual time records what it depends on
+        for difference in differences(load_saved(path if path.is_dir() else path.parent), topology, log_progress):
+            log_progress(f"this installation differs in {difference}")
+    if args.deb:  # The schedule itself has been checked without these permissions.
+        debs = [str(Path(deb).resolve()) for deb in args.deb]
+        settings = [*settings, f"guest.debs={json.dumps([*topology.guest.debs, *debs])}"]
+        ALLOW_PATH.grant(debs)
+        ALLOW_EXECUTABLE.grant(True)
+    if settings:
+        arms.append(varied(schedule, settings, project.topologies))
+    return [seeded(arm, number) for number in range(seeds) for arm in arms]
+
+
+def _run_schedules(
+    args: argparse.Namespace, project: Project, schedules: list[Schedule], outcomes: list[Outcome]
+) -> None:
+    folder, driver = chaos.output_folder(project, args.output, "replay"), schedules[0].driver
+    if not (args.jobs or args.scheduler):
+        history = project.runs.parent / NAME
+        with chaos.console_runner(folder, project, driver, args.libvirt_uri, history, False, args.time_scale) as runner:
+            for schedule in schedules:
+                log_progress(f"{len(outcomes) + 1} of {len(schedules)}")
+                outcomes.append(runner.run(schedule, f"fenceline chaos replay {args.schedule}"))
+        return
+    from fenceline.cli.commands.nightly import run_study
+
+    if args.libvirt_uri or args.time_scale:
+        raise chaos.ChaosError("workers take neither --libvirt-uri nor --time-scale: leave out --jobs and --scheduler")
+    interrupt_on_termination()
+    trials, plan = Trials(), ExperimentPlan(driver, schedules[0].length)
+    try:
+        run_study(lambda trials: trials.outcomes(schedules), trials, folder, plan, args)
+    finally:
+        with contextlib.suppress(OutOfTime):
+            for schedule in schedules:
+                outcomes += trials.outcomes([schedule])
+
+
+def _run_scenario(
+    args: argparse.Namespace, project: Project, settings: list[str], seeds: int, outcomes: list[Outcome]
+) -> None:
+    """Run a scenario with all its steps, which only pytest can do."""
+    folder = chaos.output_folder(project, args.output, "replay")
+    names = ("driver", "libvirt_uri", "time_scale", "scheduler", "certificates")
+    common = [f"--fenceline-{name.replace('_', '-')}={getattr(args, name)}" for name in names if getattr(args, name)]
+    variation = [*(f"--fenceline-set={each}" for each in settings), *(f"--fenceline-deb={each}" for each in args.deb)]
+    interrupt_on_termination()
+    for number in range(seeds):
+        for options in ([], variation) if variation else ([],):
+            runs = folder / str(len(outcomes))
+            options = [*options, f"--fenceline-seed={trial_seed(0, number + 1)}", f"--fenceline-runs-dir={runs}"]
+            with subprocess.Popen([sys.executable, "-m", "pytest", "-q", args.schedule, *common, *options]) as pytest:
+                try:
+                    pytest.wait()
+                finally:
+                    signal_child(pytest, signal.SIGTERM)
+                    pytest.wait()
+            finished = sorted({path.parent.resolve() for path in runs.glob("*/verdict.json")})
+            if len(finished) > 1 or not (finished or outcomes):
+                raise chaos.ChaosError(f"{args.schedule} ran {len(finished)} scenarios: name one, as FILE::TEST")
+            outcomes.append(saved_outcome(finished[0]) if finished else Outcome(Verdict.BROKEN, "pytest ran nothing"))

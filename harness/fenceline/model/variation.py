@@ -1,0 +1,63 @@
+"""A variation changes a topology for one experiment. It is a list of settings, each written PATH=VALUE.
+
+PATH leads through the topology file, as in ``services.web.group.2.monitor``, and VALUE is YAML. A PATH that begins with
+a slash is a file on the nodes.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from pathlib import Path
+from typing import Any
+
+import yaml
+
+from fenceline.model.documents import parse_yaml, read_mapping
+from fenceline.model.load import TopologyError, find_topology, merged
+
+
+def varied_changes(
+    name: str, project_folders: Sequence[Path], changes: dict[str, Any] | None, settings: Sequence[str]
+) -> dict[str, Any] | None:
+    """Return the ``changes`` of the topology ``name`` with ``settings`` added. Loading the result validates it.
+
+    Raises:
+        TopologyError: If there is no such topology, or a setting is malformed or leads through a missing list item.
+    """
+    for setting in settings:
+        raw = merged(read_mapping(find_topology(name, project_folders), TopologyError, "name, nodes"), changes or {})
+        path, has_value, text = setting.partition("=")
+        try:
+            if not (path and has_value):
+                raise ValueError("write PATH=VALUE, such as stack.token=5s")
+            for full_path in _file_paths(raw, path) if path.startswith("/") else [path]:
+                changes = merged(changes or {}, _patch(merged(raw, changes or {}), full_path, parse_yaml(text)))
+        except (ValueError, yaml.YAMLError) as error:
+            raise TopologyError(f"--set {path}: {error}") from error
+    return changes
+
+
+def _file_paths(raw: dict[str, Any], file: str) -> list[str]:
+    """Return the settings for the ``file`` of the nodes: those of the resources that bring it, or else the image's."""
+    owners = [
+        f"services.{name}.group.{index}"
+        for name, service in (raw.get("services") or {}).items()
+        for index, resource in enumerate(service.get("group", ()))
+        if file in resource.get("files", ())
+    ]
+    return [f"{owner}.files.{file}" for owner in owners or ["guest"]]
+
+
+def _patch(current: Any, path: str, value: Any) -> Any:
+    """Return the override that sets ``path`` below ``current``. An override replaces a list, and so repeats it."""
+    keys = [key for key in current if f"{path}.".startswith(f"{key}.")] if isinstance(current, dict) else []
+    key = max(map(str, keys), key=len, default=path if path.startswith("/") else path.partition(".")[0])
+    rest = path[len(key) + 1 :]
+    if not isinstance(current, list):
+        below = current.get(key) if isinstance(current, dict) else None
+        return {key: _patch(below, rest, value) if rest else value}
+    if not key.isdecimal() or int(key) >= len(current):
+        raise ValueError(f"{key!r} is no item of a list of {len(current)}: give a number, counted from 0")
+    item = current[int(key)]
+    new = merged(item, _patch(item, rest, value)) if rest and isinstance(item, dict) else value
+    return [new if index == int(key) else other for index, other in enumerate(current)]

@@ -1,0 +1,148 @@
+"""Triage and the gate, with fake runs that fail by a given rule."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from dataclasses import replace
+
+import pytest
+
+from fenceline.chaos.campaign_store import Episode
+from fenceline.chaos.experiment import Trials, trial_seed
+from fenceline.chaos.findings.baseline import Entry
+from fenceline.chaos.findings.finding import Finding, Violation
+from fenceline.chaos.findings.triage import Triage
+from fenceline.chaos.history import open_chaos_history
+from fenceline.chaos.outcome import Outcome
+from fenceline.chaos.results.summary import CampaignSummary
+from fenceline.chaos.schedule import Schedule, dump_schedule, parse_schedule
+from fenceline.cli.commands.nightly import write_reports
+from fenceline.model.verdict import Verdict
+from tests.chaos.campaign_helpers import NO_BASELINE
+
+ACTIONS = [
+    {"fault": "stun", "with": {"node": "rs-02", "seconds": 3}, "at": 2},
+    {"fault": "reboot", "with": {"node": "rs-01"}, "at": 10},
+    {"fault": "hang", "with": {"node": "rs-02"}, "at": 20},
+]
+SCHEDULE = parse_schedule({"topology": "web-iscsi", "driver": "virtual", "actions": ACTIONS}, "a test")
+DOWN = Violation("failover budget", "over-budget", 40.0)
+FINDING = Finding((DOWN,), "member-detection", changes=(("stack.token=-1",), ("stack.token=5s",)))
+Rule = Callable[[Schedule], Finding | None]
+
+
+def needs(*faults: str, finding: Finding = FINDING, unless=lambda schedule: is_varied(schedule)) -> Rule:
+    def rule(schedule: Schedule) -> Finding | None:
+        return (
+            finding if set(faults) <= {action.fault for action in schedule.actions} and not unless(schedule) else None
+        )
+
+    return rule
+
+
+def is_varied(schedule: Schedule) -> bool:
+    return "stack" in (schedule.changes or {})
+
+
+def night(rule: Rule, runs: int = 99, baseline=NO_BASELINE, known=None, day: int = 1, **options) -> CampaignSummary:
+    """Run ``SCHEDULE``, and then at most ``runs`` runs of its triage."""
+
+    def episode(schedule: Schedule) -> Episode:
+        outcome = Outcome(Verdict.PASS, "fine")
+        if finding := rule(schedule):
+            outcome = Outcome(Verdict.FAIL, "bad", (finding.violations[0].invariant,), findings=(finding,))
+        return Episode(0, dump_schedule(schedule), f"{2000 + day * 50}-01-01T00:00:00+00:00", outcome, 1.0)
+
+    episodes = [episode(SCHEDULE)]
+    triage, trials = Triage(episodes, baseline, (), known or {}), Trials(episodes)
+    for _ in range(runs):
+        if not (wanted := trials.wanted_by(triage.study)):
+            break
+        trials.add(map(episode, wanted[:1]))
+    cases, fixed = triage.results(trials)
+    return CampaignSummary("night", episodes, baseline, 1, cases, known or {}, fixed, **options)
+
+
+def test_a_finding_gets_a_minimal_scenario_a_rate_and_a_remedy():
+    (finding,) = night(needs("reboot")).findings
+    assert [action.fault for action in finding.case.schedule.actions] == ["reboot"]
+    assert "Scenario: reboot" in finding.details["minimal scenario"] and finding.details["rate"].startswith("3 of 3")
+    assert finding.details["remedy"] == "- stack.token: 1s\n+ stack.token: 5s"
+    assert "0 of 3 runs fail, and 3 of 3 with a placebo; the 3 basic scenarios pass" in finding.details["triage"]
+
+
+@pytest.mark.parametrize(
+    ("rule", "note"),
+    [
+        (needs("reboot", unless=lambda schedule: bool(schedule.changes)), "and 0 of 3 with a placebo"),
+        (needs("reboot", unless=lambda schedule: False), "the run is FAIL"),
+        (needs("reboot", unless=lambda schedule: is_varied(schedule) and schedule.seed == 0), "2 of 3 runs fail"),
+        (
+            lambda schedule: needs("reboot")(schedule) or needs("service-kill", unless=lambda _: False)(schedule),
+            "but service-kill alone is then FAIL",
+        ),
+    ],
+    ids=["any change ends the race", "no effect", "cured with one seed", "it breaks a basic scenario"],
+)
+def test_a_change_is_no_remedy(rule, note):
+    (finding,) = night(rule).findings
+    assert not finding.case.remedy and note in finding.details["triage"]
+
+
+def test_a_remedy_for_an_intermittent_failure_needs_more_seeds():
+    (finding,) = night(needs("reboot", unless=lambda each: is_varied(each) or each.seed == trial_seed(0, 2))).findings
+    assert finding.case.remedy and "0 of 8 runs fail" in finding.details["triage"]
+
+
+UNSAFE = replace(FINDING, violations=(Violation("single mount", "two-mounts"),))
+
+
+@pytest.mark.parametrize(
+    ("rule", "options", "status", "reason"),
+    [
+        (needs("reboot", "hang"), {}, 0, "open: it needs several faults"),
+        (needs("reboot", "hang"), {"fails_on_open": True}, 1, "open findings fail too"),
+        (needs("reboot", "hang"), {"runs": 2}, 1, "triage had no time for it"),
+        (needs("reboot", "hang", finding=UNSAFE), {}, 1, "it violates safety"),
+        (needs("hang"), {}, 1, "one fault is enough"),
+    ],
+)
+def test_the_gate(rule, options, status, reason):
+    summary = night(rule, **options)
+    assert summary.status == status and reason in summary.text
+
+
+def accepting(cause: str, seconds: float):
+    entry = Entry(reason="known", topologies=["web-iscsi"], cause=cause, harm={DOWN.invariant: {DOWN.kind: seconds}})
+    return replace(NO_BASELINE, entries=((1, entry),))
+
+
+def test_a_symptom_is_accepted_once_its_idle_faults_are_gone():
+    def rule(schedule: Schedule) -> Finding | None:
+        faults = tuple(action.fault for action in schedule.actions)
+        return replace(FINDING, is_symptom=True, faults=faults) if "hang" in faults else None
+
+    assert night(rule, baseline=accepting("member-detection after hang", 60)).findings[0].state == "accepted"
+    assert night(rule, baseline=accepting("member-detection after hang", 30)).status == 1
+
+
+def test_shrinking_keeps_the_harm_that_exceeds_the_baseline():
+    longer = needs("reboot", "hang", finding=replace(FINDING, violations=(replace(DOWN, seconds=90),)))
+    summary = night(lambda each: longer(each) or needs("hang")(each), baseline=accepting("member-detection", 60))
+    assert summary.findings[0].case.fault_count == 2 and summary.findings[0].state == "open"
+
+
+def test_a_finding_that_was_fixed_fails_when_it_comes_back(tmp_path):
+    def reported(rule: Rule, day: int) -> CampaignSummary:
+        with open_chaos_history(tmp_path / "history.sqlite") as history:
+            summary = night(rule, known=history.findings(), day=day)
+        write_reports(tmp_path, summary, tmp_path / "history.sqlite")
+        return summary
+
+    broken = needs("reboot", "hang")
+    assert reported(broken, 0).status == 0
+    assert not reported(lambda each: None if each == SCHEDULE else broken(each), 0).fixed, "it was only not hit"
+    assert "fixed: member-detection on web-iscsi" in reported(lambda each: None, 0).text
+    for _ in range(2):
+        summary = reported(broken, 2)
+        assert summary.status == 1 and "has come back" in summary.text and "first 2000-01-01, last 2100" in summary.text

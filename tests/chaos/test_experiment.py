@@ -1,0 +1,69 @@
+"""Variations, and the comparison of their outcomes."""
+
+from __future__ import annotations
+
+import pytest
+
+from fenceline.chaos.experiment import comparison, varied
+from fenceline.chaos.outcome import Outcome
+from fenceline.chaos.schedule import Schedule, topology_of
+from fenceline.cli import main
+from fenceline.model.load import TopologyError
+from fenceline.model.verdict import Verdict
+
+PASSED, FAILED = Outcome(Verdict.PASS, ""), Outcome(Verdict.FAIL, "")
+
+
+def topology_with(*settings: str, name: str = "web-iscsi"):
+    return topology_of(varied(Schedule(topology=name, changes={"stack": {"dc_deadtime": "7s"}}), settings, ()))
+
+
+def test_settings_change_only_what_they_name():
+    topology = topology_with("stack.token=5s", "services.web.group.2.monitor=3s", "services.web.group.1.monitor=4s")
+    _, vip, nginx = topology.services["web"].group
+    assert (topology.stack.token, topology.stack.dc_deadtime) == (5, 7)
+    assert (vip.monitor, nginx.monitor, nginx.deep_monitor) == (4, 3, 10)
+
+
+def test_a_file_replaces_that_of_its_resource_or_else_goes_into_the_image():
+    resource = "services.web.group.2={kind: resource, agent: systemd:a, port: 80, files: {/etc/a.conf: old}}"
+    topology = topology_with(resource, "/etc/a.conf=new", "/etc/b.conf=added")
+    assert topology.services["web"].daemon.files == {"/etc/a.conf": "new"}
+    assert topology.guest.files == {"/etc/b.conf": "added"}
+
+
+@pytest.mark.parametrize(
+    ("setting", "message"),
+    [
+        ("stack.token", "write PATH=VALUE"),
+        ("stack.tokn=5s", "stack.tokn"),
+        ("stack.token=[", "--set stack.token: "),
+        ("services.web.group.7.monitor=1s", "no item of a list of 3"),
+        ("guest.run=[reboot]", "runs code on the host"),
+    ],
+)
+def test_a_bad_setting_is_refused(setting, message):
+    with pytest.raises(TopologyError, match=message):
+        topology_with(setting)
+
+
+def test_a_bad_variation_is_refused_before_anything_runs(tmp_path, monkeypatch, capsys):
+    monkeypatch.chdir(tmp_path)
+    (tmp_path / "a.yaml").write_text("topology: web-iscsi")
+    for options in (["--set", "stack.token=soon"], ["--file", "/etc/a=missing"], ["--file", "a"]):
+        assert main(["chaos", "replay", "a.yaml", *options]) == 2
+    assert "'soon' is not a duration" in capsys.readouterr().err and not (tmp_path / "reports").exists()
+
+
+@pytest.mark.parametrize(
+    ("control", "variation", "conclusion"),
+    [
+        ([FAILED] * 4, [PASSED] * 4, "fails less often"),
+        ([PASSED] * 4, [FAILED] * 4, "fails more often"),
+        ([FAILED] * 4, [FAILED] * 4, "equally often"),
+        ([FAILED] * 2, [PASSED] * 2, "too few"),
+        ([FAILED] * 4, [Outcome(Verdict.INVALID, "")] * 4, "too few"),
+    ],
+)
+def test_a_comparison_claims_only_a_significant_difference(control, variation, conclusion):
+    assert conclusion in comparison(control, variation)[-1]
