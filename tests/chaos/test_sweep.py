@@ -257,5 +257,6 @@ def test_a_worker_interrupted_during_startup_exits_silently():
         "from fenceline.chaos.workers.process import main\n"
         "sys.exit(main(['virtual', 'history']))"
     )
-    done = subprocess.run([sys.executable, "-c", code], capture_output=True, text=True, check=False)
+    job = '{"number": 0, "schedule": "topology: web-iscsi", "folder": "unused", "origin": "a test"}'
+    done = subprocess.run([sys.executable, "-c", code], input=job, capture_output=True, text=True, check=False)
     assert (done.returncode, done.stderr) == (130, "")

@@ -27,7 +27,7 @@ def campaign_page(summary: CampaignSummary, history: ChaosHistory, folder: Path)
         coverage_svg(counts, states, faults),
         coverage_text(counts, states, faults),
         _time_series(summary, history),
-        summary.conclusion,
+        summary.conclusion[::-1],  # a terminal is read from its end, and a page from its top
     )
 
 

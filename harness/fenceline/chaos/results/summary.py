@@ -91,7 +91,7 @@ class FindingSummary:
             "remedy": "\n".join(case.remedy),
             "triage": "\n".join(case.notes),
             "seen": f"first {self.record.first_seen[:10]}, last {self.record.last_seen[:10]}",
-            "episodes": ", ".join(str(episode.number) for episode in case.episodes),
+            "episode numbers": ", ".join(str(episode.number) for episode in case.episodes),
             "run": case.folder,
             "baseline": self.entry,
             "to accept": self.command,

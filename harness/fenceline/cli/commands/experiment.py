@@ -94,7 +94,8 @@ def _run_schedules(
 ) -> None:
     folder, driver = chaos.output_folder(project, args.output, "replay"), schedules[0].driver
     if not (args.jobs or args.scheduler):
-        history = project.runs.parent / NAME
+        is_varied = schedules[0].key != schedules[-1].key
+        history = None if is_varied else project.runs.parent / NAME  # a variation would distort it
         with chaos.console_runner(folder, project, driver, args.libvirt_uri, history, False, args.time_scale) as runner:
             for schedule in schedules:
                 log_progress(f"{len(outcomes) + 1} of {len(schedules)}")
