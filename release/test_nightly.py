@@ -27,10 +27,34 @@ CASES = {
         "mysql-drbd-heartbeat",
         "{fault: interface-down, with: {node: vm01, networks: [service]}, at: 2s, for: 22s}",
     ),
+    "a hung Apache is replaced in time": (
+        "apache-iscsi",
+        "{fault: service-hang, with: {node: the active node, service: web}, at: 2s}",
+    ),
+    "a hung PostgreSQL is replaced in time": (
+        "pgsql-iscsi",
+        "{fault: service-hang, with: {node: the active node, service: pgsql}, at: 2s}",
+    ),
+    "a restart of the ping resource moves nothing": (
+        "web-remote",
+        "{fault: hang, with: {node: node1}, at: 2s, for: 10s}",
+    ),
+}
+#: Why a case still fails.
+UNFIXED = {
+    "a hung Apache is replaced in time": "the timeouts of the monitor and the stop add up to more than the budget",
+    "a hung PostgreSQL is replaced in time": "the timeouts of the monitor and the stop add up to more than the budget",
+    "a restart of the ping resource moves nothing": "while its attribute is missing, the node counts as unconnected",
 }
 
 
-@pytest.mark.parametrize("name", CASES)
+@pytest.mark.parametrize(
+    "name",
+    [
+        pytest.param(name, marks=[pytest.mark.xfail(strict=True, reason=UNFIXED[name])] if name in UNFIXED else [])
+        for name in CASES
+    ],
+)
 def test_the_shipped_topology_survives(tmp_path, name):
     topology, actions = CASES[name]
     schedule = f"topology: {topology}\nseed: 1\nlength: 45s\nprobe_interval: 100ms\nactions: [{actions}]\n"

@@ -57,12 +57,18 @@ def is_unknown_to_members(history: History, node: str, ns: int, restarted_ns: Ma
     ``restarted_ns`` says when the resource manager alone last restarted on a member, which no view shows.
     """
     others = [other for other, view in current_views(history, ns).items() if view.quorate and other != node]
-    seen_ns = 0
-    for other in others:
-        until_ns = ns
-        for view in _views_since_start(history, other, ns, restarted_ns.get(other, 0)):
-            seen_ns, until_ns = seen_ns + (until_ns - view.t_ns) * (node in view.members), view.t_ns
-    return node in history.topology.cluster_nodes and bool(others) and seen_ns < _ACQUAINTED_NS
+    is_known = (_has_met(history, other, node, ns, restarted_ns.get(other, 0)) for other in others)
+    return node in history.topology.cluster_nodes and bool(others) and not any(is_known)
+
+
+def _has_met(history: History, member: str, node: str, ns: int, since_ns: int) -> bool:
+    """Return whether the stack of ``member`` knows ``node``. It may have missed one that left again at once."""
+    seen_ns, until_ns, was_absent, has_left = 0, ns + 1, False, False
+    for view in _views_since_start(history, member, ns, since_ns):  # the latest first
+        if node in view.members:
+            seen_ns, has_left = seen_ns + until_ns - view.t_ns, has_left or was_absent
+        until_ns, was_absent = view.t_ns, node not in view.members
+    return seen_ns >= _ACQUAINTED_NS if has_left else seen_ns > 0
 
 
 def was_member(history: History, node: str, span: Span) -> bool:
