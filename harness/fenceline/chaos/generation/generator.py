@@ -242,8 +242,8 @@ class ScheduleGenerator:
         if key not in self._sample_faults:
             fault = fault_from_sample(RoleMap(self.topology, order, self.service), name, sample)
             is_elsewhere = fault and fault.targets and set(fault.targets).isdisjoint(self.topology.service_nodes)
-            is_on_storage = fault and fault.impact(self.topology).disturbed  # it hits the service from there
-            is_limit = name in self._limits and (not is_elsewhere or is_on_storage)
+            disturbs_service = fault and fault.impact(self.topology).disturbed  # it hits the service from there
+            is_limit = name in self._limits and (not is_elsewhere or disturbs_service)
             self._sample_faults[key] = None if is_limit else fault
         return self._sample_faults[key]
 

@@ -29,6 +29,17 @@ def _add_schedule(parser: argparse.ArgumentParser, others: str = "") -> None:
     )
 
 
+def _add_time_limit(parser: argparse.ArgumentParser) -> None:
+    parser.add_argument(
+        "--for",
+        dest="time",
+        type=seconds,
+        default=3600.0,
+        metavar="TIME",
+        help="start no run after this time (default: 1h)",
+    )
+
+
 def add_sweep(commands: Commands) -> None:
     sweep = commands.add(
         "sweep",
@@ -69,14 +80,7 @@ def add_sweep(commands: Commands) -> None:
         metavar="N",
         help="the maximum number of runs, spread evenly over the events (default: no limit)",
     )
-    sweep.add_argument(
-        "--for",
-        dest="time",
-        type=seconds,
-        default=3600.0,
-        metavar="TIME",
-        help="start no run after this time (default: 1h)",
-    )
+    _add_time_limit(sweep)
     sweep.add_argument("--seed", type=natural, metavar="N", help="the simulation's seed (default: the schedule's)")
     sweep.add_argument(
         "-j", "--jobs", type=positive, default=1, metavar="N", help="how many runs to do in parallel (default: 1)"
@@ -196,14 +200,7 @@ def _add_triage(chaos: Commands) -> None:
         is_check=True,
     )
     _add_schedule(triage)
-    triage.add_argument(
-        "--for",
-        dest="time",
-        type=seconds,
-        default=3600.0,
-        metavar="TIME",
-        help="start no run after this time (default: 1h)",
-    )
+    _add_time_limit(triage)
     triage.add_argument("--driver", choices=drivers.driver_names(), help="the driver (default: the schedule's)")
     _add_baseline_option(triage)
     _add_workers(triage)
@@ -232,14 +229,7 @@ def _add_shrink(chaos: Commands) -> None:
         metavar="N",
         help="how often to repeat the original and the result (default: 5, or 1 in virtual time)",
     )
-    shrink.add_argument(
-        "--for",
-        dest="time",
-        type=seconds,
-        default=3600.0,
-        metavar="TIME",
-        help="start no run after this time (default: 1h)",
-    )
+    _add_time_limit(shrink)
     shrink.add_argument(
         "--feature", metavar="FILE", help="where the feature goes (default: found.feature beside the schedule)"
     )

@@ -86,15 +86,15 @@ def nightly(args: argparse.Namespace) -> int:
     try:
         campaign.run()
         triage = _triage_of(store, baseline, known, trials, project)
-        limits = ExperimentPlan(plan.driver, plan.length, plan.time * plan.triage, plan.disk, plan.hang_timeout)
-        run_study(triage.study, trials, confined(folder, "triage"), limits, args)
+        triage_plan = ExperimentPlan(plan.driver, plan.length, plan.time * plan.triage, plan.disk, plan.hang_timeout)
+        run_study(triage.study, trials, confined(folder, "triage"), triage_plan, args)
         for driver, seeds in plan.confirm.items():
             cases = triage.unaccepted(triage.study(trials)[0])
             study = functools.partial(confirm, cases, driver, seeds)
             # Another driver may need the whole host for one cluster.
             alone = argparse.Namespace(scheduler=None, jobs=args.jobs if driver == plan.driver else 1)
-            unlimited = replace(limits, driver=driver, time=float("inf"))
-            run_study(study, trials, confined(folder, f"again-{driver}"), unlimited, alone)
+            confirm_plan = replace(triage_plan, driver=driver, time=float("inf"))
+            run_study(study, trials, confined(folder, f"again-{driver}"), confirm_plan, alone)
         is_complete = True
     except KeyboardInterrupt:
         is_interrupted = True
