@@ -35,26 +35,18 @@ CASES = {
         "pgsql-iscsi",
         "{fault: service-hang, with: {node: the active node, service: pgsql}, at: 2s}",
     ),
-    "a restart of the ping resource moves nothing": (
+    "a hung primary of PAF is replaced in time": (
+        "pgsql-paf",
+        "{fault: service-hang, with: {node: the node that serves now, service: pgsql}, at: 2s}",
+    ),
+    "a remote node keeps the service when its connection moves": (
         "web-remote",
         "{fault: hang, with: {node: node1}, at: 2s, for: 10s}",
     ),
 }
-#: Why a case still fails.
-UNFIXED = {
-    "a hung Apache is replaced in time": "the timeouts of the monitor and the stop add up to more than the budget",
-    "a hung PostgreSQL is replaced in time": "the timeouts of the monitor and the stop add up to more than the budget",
-    "a restart of the ping resource moves nothing": "while its attribute is missing, the node counts as unconnected",
-}
 
 
-@pytest.mark.parametrize(
-    "name",
-    [
-        pytest.param(name, marks=[pytest.mark.xfail(strict=True, reason=UNFIXED[name])] if name in UNFIXED else [])
-        for name in CASES
-    ],
-)
+@pytest.mark.parametrize("name", CASES)
 def test_the_shipped_topology_survives(tmp_path, name):
     topology, actions = CASES[name]
     schedule = f"topology: {topology}\nseed: 1\nlength: 45s\nprobe_interval: 100ms\nactions: [{actions}]\n"

@@ -49,6 +49,7 @@ services:
       - {kind: filesystem, lun: www, mountpoint: /srv/www, monitor_depth: 20}
       # Without nic, a stop leaves the address on an interface that is down.
       - {kind: vip, address: 192.168.91.244, extra: {parameters: {nic: eth1}}}
-      - {kind: resource, daemon: apache}
+      # If Apache hangs, the monitor and most of the stop's timeout pass before the agent kills it.
+      - {kind: resource, daemon: apache, extra: {operations: {monitor: {timeout: 10s}, stop: {timeout: 20s}}}}
     domain: {nodes: [web-01, web-02], ordered: true, failback: false}
     failover_budget: 40s

@@ -50,6 +50,7 @@ services:
       # Without nic, a stop leaves the address on an interface that is down.
       - {kind: vip, address: 192.168.92.150, extra: {parameters: {nic: eth1}}}
       # The first start on a new disk creates the tables.
-      - {kind: resource, daemon: postgresql}
+      # The agent never kills a PostgreSQL that hangs, so the monitor and the stop time out before its node is fenced.
+      - {kind: resource, daemon: postgresql, extra: {operations: {monitor: {timeout: 10s}, stop: {timeout: 15s}}}}
     domain: {nodes: [db-01, db-02], ordered: true, failback: false}
     failover_budget: 45s

@@ -29,7 +29,10 @@ fencing: {method: ipmi, action: reboot, power_wait: 0s}
 services:
   pgsql:
     group:
-      - {kind: resource, daemon: postgresql-paf}
+      # Every operation on a PostgreSQL that hangs times out before its node is fenced.
+      - kind: resource
+        daemon: postgresql-paf
+        extra: {operations: {monitor: {timeout: 10s}, notify: {timeout: 5s}, demote: {timeout: 10s}, stop: {timeout: 10s}}}
       # Without nic, a stop leaves the address on an interface that is down.
       - {kind: vip, address: 192.168.101.150, extra: {parameters: {nic: eth1}}}
     # PAF's promotion scores choose the primary.

@@ -65,8 +65,10 @@ files:
 setup:
   - ln -sfn /usr/lib/postgresql/[0-9]* /usr/local/pgsql  # each release has another version
   - install -d -o postgres -g postgres /run/postgresql /var/log/postgresql @mountpoint@
+  # A replica that connects to a primary that hangs ignores connect_timeout. Only a keepalive ends that wait.
   - >-
-    printf "cluster_name = '%s'\nprimary_conninfo = 'host=@address@ port=@port@ connect_timeout=2 application_name=%s'\n"
+    printf "cluster_name = '%s'\nprimary_conninfo = 'host=@address@ port=@port@ connect_timeout=2 keepalives_idle=2
+    application_name=%s'\n"
     "$(cat /etc/hostname)" "$(cat /etc/hostname)" > /etc/fenceline/postgresql-node.conf
   # All nodes start from the empty database that Debian's package has created in the guest image.
   - >-

@@ -56,8 +56,8 @@ def _add_rule(constraints: ET.Element, service: str, resource: str, topology: To
     score, comparison = ("-INFINITY", "lt") if ping.rule == "must" else (connected_score, "gte")
     rule = ET.SubElement(constraint, "rule", {"id": f"{identity}-rule", "score": score, "boolean-op": "or"})
     # A node that has just joined has no attribute until ``dampen`` has passed. It does not count as connected.
+    unknown = {"id": f"{identity}-unknown", "attribute": _ATTRIBUTE, "operation": "not_defined"}
     if ping.rule == "must":
-        unknown = {"id": f"{identity}-unknown", "attribute": _ATTRIBUTE, "operation": "not_defined"}
         ET.SubElement(rule, "expression", unknown)
     ET.SubElement(
         rule,
@@ -70,3 +70,9 @@ def _add_rule(constraints: ET.Element, service: str, resource: str, topology: To
             "type": "number",
         },
     )
+    if ping.rule == "relocate" and topology.nodes_with("remote"):
+        # A remote node loses its attributes whenever its connection moves to another member, and its services go on.
+        remote = ET.SubElement(rule, "rule", {"id": f"{identity}-remote", "score": "0", "boolean-op": "and"})
+        kind = {"id": f"{identity}-kind", "attribute": "#kind", "operation": "eq", "value": "remote"}
+        ET.SubElement(remote, "expression", kind)
+        ET.SubElement(remote, "expression", unknown)
