@@ -16,9 +16,27 @@
 # {fault: software-stop, with: {nodes: [remote1]}}
 - reason: pacemaker-remoted exits at once on SIGTERM, so its node is fenced (fixed upstream by pull request 3008).
   topologies: [web-remote]
-  cause: fencing-decided after software-stop nodes=active-remote
+  cause: remoted-exited
   harm:
-    fenced only for cause: {fenced: 0s}
+    fenced only for cause: {fencing-requested: 0s, fenced: 0s}
+
+# features/known_bad/joining.feature
+- reason: Pacemaker takes over without fencing if the membership splits while it starts on one of two nodes.
+  topologies: [apache-iscsi, web-ipv6, web-iscsi, web-iscsi-levels, web-upgrade]
+  cause: peer-taken-for-stopped
+  harm:
+    single mount: {two-mounts: 5min}  # until the fault is healed
+    single writer: {wrote-to-foreign-mount: 0s, two-writers: 0s}
+    single VIP owner: {two-owners: 5min, old-owner-answered: 0s}
+    one instance: {two-instances: 5min}
+    fence before takeover: {mount-taken-while-on: 0s, address-taken-while-on: 0s, listen-taken-while-on: 0s}
+
+# {fault: partition-bridge, with: {node: rs-03, networks: [heartbeat]}, for: 25s}
+- reason: Diskless SBD does not reset a node that keeps forming memberships without quorum.
+  topologies: [web-bond]
+  cause: sbd-missed-quorum-loss
+  harm:
+    fence before takeover: {considered-fenced: 0s}
 
 # -- Limits of the test cluster --
 

@@ -283,7 +283,14 @@ def findings_in(name: str, folder: Path) -> list[Finding]:
 @pytest.mark.integration
 @pytest.mark.parametrize(
     ("name", "is_accepted"),
-    [("hung-nginx", True), ("paused-watchdog", True), ("remote-exits", True), ("hung-nginx-unnoticed", False)],
+    [
+        ("hung-nginx", True),
+        ("paused-watchdog", True),
+        ("remote-exits", True),
+        ("takeover-while-joining", True),
+        ("sbd-misses-quorum-loss", True),
+        ("hung-nginx-unnoticed", False),
+    ],
 )
 def test_the_shipped_baseline_accepts_only_its_own_causes(tmp_path, name, is_accepted):
     (finding,) = findings_in(name, tmp_path)
@@ -294,5 +301,5 @@ def test_the_shipped_baseline_accepts_only_its_own_causes(tmp_path, name, is_acc
 def test_one_defect_of_a_remote_node_is_not_accepted_as_another(tmp_path):
     """The entry is for a handshake that fails while a member is paused. In this run, the remote node was stopped."""
     (finding,) = findings_in("remote-exits", tmp_path)
-    text = ENTRY.replace("fence-race", f"{finding.cause} after stun node=standby").replace("web-iscsi", "web-remote")
+    text = ENTRY.replace("fence-race", "fencing-decided after stun node=standby").replace("web-iscsi", "web-remote")
     assert not baseline_of(text.replace("single mount: {twice", "fenced only for cause: {fenced")).accepts(finding)

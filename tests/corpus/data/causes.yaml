@@ -97,7 +97,7 @@ no-backup-running:
   names: ["no backup was running"]
   omits: ["advert"]
 takeover-while-joining:  # a defect of Pacemaker, which starts the VIP only after the first violation
-  names: []
+  names: ["took rs-02 for cleanly stopped"]
   omits: ["had not started"]
 auto-failback-off:
   names: ["auto_failback off"]
@@ -149,7 +149,13 @@ hung-nginx-unnoticed:
 hung-nginx:
   names: ["reported success, but left it active"]
 remote-exits:
-  names: ["decided to fence remote1"]
+  names: ["left before its resources were stopped"]
 paused-watchdog:
   names: ["paused with its machine"]
   omits: ["msgwait"]
+sbd-misses-quorum-loss:
+  names: ["memberships without quorum", "SBD did not reset it"]
+  omits: ["stonith-watchdog-timeout"]
+several-timeouts:
+  names: ["`timeout=40s` of the demote", "`timeout=40s` of the stop", "notify"]
+  omits: ["retrying"]

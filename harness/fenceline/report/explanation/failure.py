@@ -111,6 +111,8 @@ class Failure:
     @cached_property
     def old_owner(self) -> str | None:
         """The node that had the service before the failure."""
+        if self.harm is Harm.TWO_OWNERS:  # earlier faults may have moved the service
+            return self.owner_at(self.problem.start_ns - REPORT_DELAY_NS)
         return self.owner_at(self.outage.start_ns)
 
     def owner_at(self, t_ns: int) -> str | None:

@@ -18,7 +18,9 @@ from fenceline.report.explanation.observed_causes import ObservedCauses
 from fenceline.report.tables import lead_text, violations
 
 #: The least shares of an outage for a wait that is named, and for all ordinary waits that are named.
-_MIN_SHARE, _MIN_EXPLAINED = 0.25, 0.4
+_MIN_SHARE, _MIN_EXPLAINED = 0.15, 0.4
+#: More waits do not fit into a sentence.
+_MAX_NAMED = 3
 #: A shorter obstacle is just a state that the cluster passes through.
 _MIN_OBSTACLE_S = 0.5
 _NOT_SHOWN = "The run does not show the cause"
@@ -123,7 +125,7 @@ def _longest_wait(failure: Failure, diagnoses: list[Diagnosis]) -> Iterator[Caus
             key=lambda cause: -seconds[cause],
         )
     large = [cause for cause in seconds if seconds[cause] > max(_MIN_SHARE * total_s, failure.down_s(unexplained))]
-    large = sorted(large, key=lambda cause: -seconds[cause] * (2 if cause in obstacles else 1))[:2]
+    large = sorted(large, key=lambda cause: -seconds[cause] * (2 if cause in obstacles else 1))[:_MAX_NAMED]
     named = [cause for cause in large if 2 * seconds[cause] > seconds[large[0]]]
     if sum(seconds[cause] for cause in named) > _MIN_EXPLAINED * total_s or obstacles.intersection(named):
         chain_of_causes = [*(cause for cause in triggers[:1] if cause not in named and seconds[cause]), *named]

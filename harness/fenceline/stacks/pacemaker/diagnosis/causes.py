@@ -171,7 +171,12 @@ class PacemakerDiagnosis(Diagnosis):
                 yield Cause("external-fencing", f"the scheduler had not asked for that fencing{cited(line)}")
             return
         decision, node = decisions[0], str(decisions[0].node)
-        if "failed there" in decision.why:
+        connection = [end for end in failure.decisions("operation.end", before) if end.resource == victim]  # a remote's
+        connected_ns = [end.t_ns for end in connection if end.action == "start" and end.has_succeeded]
+        since = Span(max([before.start_ns - SECOND, *connected_ns]), t_ns)
+        if said := cited(first(failure.logged("TLS connection was closed and 'shutting_down' set", victim, since))):
+            yield Cause("remoted-exited", f"a remote node left before its resources were stopped{said}")
+        elif "failed there" in decision.why:
             yield from self._failures_before(decision.t_ns)
         elif loss := self.loss_of_live_member(victim, node):
             is_split = any(record.impact.dead_links and t_ns in record.span for record in failure.faults)
@@ -183,8 +188,7 @@ class PacemakerDiagnosis(Diagnosis):
             policy = quoted(self._cib.properties, "^no-quorum-policy=ignore")
             yield Cause("startup-fencing", f"{node} booted, did not see {victim}, and fenced it", policy or settings)
         text = filled('{node} decided to fence {target} ("{why}")', decision) + self.since_fault(decision.t_ns)
-        ends = failure.decisions("operation.end", before)
-        has_timed_out = any(end.resource == victim and end.has_timed_out for end in ends)  # a remote's connection
+        has_timed_out = any(end.has_timed_out for end in connection)
         yield Cause("fencing-decided", text, self._timeouts(victim) if has_timed_out else "")
 
     def _failures_before(self, t_ns: int) -> Iterator[Cause]:
@@ -274,6 +278,11 @@ class PacemakerDiagnosis(Diagnosis):
         exempt = first(setting for value, setting in requires if value in ("nothing", "quorum"))
         if setting := exempt or quoted(cib.properties, "^startup-fencing=f"):
             yield Cause("fencing-not-required", "Pacemaker started the service without waiting for a fencing", setting)
+        owner, taken_ns = failure.old_owner or "", failure.problem.start_ns
+        inputs = (self._inputs.at(t_ns) for t_ns in self._inputs.times_ns if 0 <= taken_ns - t_ns < _REACTION_NS)
+        if not is_disabled and any(each.is_cleanly_down(owner) for each in inputs):
+            text = f"the scheduler took {owner} for cleanly stopped (expected=down), and so did not fence it"
+            yield Cause("peer-taken-for-stopped", text)
 
     def why_data_lost(self) -> Iterator[Cause]:
         stop = first(self.history.of(PoweredOff, during=self.failure.span))

@@ -82,6 +82,9 @@ fenced-off:
   try:
   - {fencing.action: reboot, "*.stonith-action": reboot}
 sbd-refused: {}
+sbd-missed-quorum-loss: {}
+remoted-exited: {}
+peer-taken-for-stopped: {}
 
 # -- monitors --
 no-monitor:

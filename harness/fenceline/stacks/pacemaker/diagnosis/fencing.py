@@ -10,7 +10,7 @@ from fenceline.judge.timeline.fencings import fencing_events
 from fenceline.judge.timeline.history import first, first_ns
 from fenceline.judge.timeline.intervals import FOREVER, Span
 from fenceline.judge.timeline.node_states import OFF, PAUSED
-from fenceline.model.event import Decision
+from fenceline.model.event import Decision, View
 from fenceline.report.explanation.diagnosis import Cause, Wait, listed
 from fenceline.report.explanation.failure import REPORT_DELAY_NS, Failure, cited
 from fenceline.stacks.pacemaker.diagnosis.scheduler_input import Cib, SchedulerInputs, explaining, quoted
@@ -146,6 +146,9 @@ class Fencings:
             elif not effects and history.power_at(target, end.t_ns) == PAUSED and self._sbd_waits(cib):
                 text = f"the watchdog of {target} was paused with its machine, and so had not reset it in time"
                 yield Cause("watchdog-paused", text, failure.settings.quote("sbd", "SBD_WATCHDOG_DEV"))
+            elif not effects and (count := self._memberships_without_quorum(cib, target, end.t_ns)) > 2:
+                text = f"{target} formed {count} memberships without quorum in a row, and SBD did not reset it"
+                yield Cause("sbd-missed-quorum-loss", text)
             elif not effects and history.power_at(target, end.t_ns) != OFF:
                 waits = self._sbd_waits(cib)
                 watchdog = waits and failure.settings.quote("sbd", "SBD_WATCHDOG_TIMEOUT", "SBD_WATCHDOG_DEV")
@@ -154,6 +157,14 @@ class Fencings:
                 yield Cause(
                     "fencing-unconfirmed", text, listed(waits, watchdog, device) or listed(*cib.devices_for(target))
                 )
+
+    def _memberships_without_quorum(self, cib: Cib, target: str, until_ns: int) -> int:
+        """Return how many ``target`` formed during the failure. It is 0 unless SBD should reset it for that."""
+        history, sbd = self._failure.history, self._failure.history.topology.fencing.sbd
+        if not sbd or sbd.luns or cib.properties.get("no-quorum-policy") in ("ignore", "freeze"):
+            return 0
+        views = history.of(View, target, Span(self._failure.span.start_ns, until_ns))
+        return len({view.ring for view in views if view.members and not view.quorate})
 
     def mutual(self) -> Iterator[Wait]:
         """Yield the time without quorum after two nodes fenced each other."""

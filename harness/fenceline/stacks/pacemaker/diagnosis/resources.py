@@ -208,7 +208,8 @@ class ServiceResources:
 
     def repeated_failures(self) -> Iterator[Wait]:
         """Yield the time for which a resource failed on one node again and again."""
-        failed = [(span, event) for span, event in self.failed if event.t_ns in self._failure.outage]
+        attempts = [(span, event) for span, event in self.failed if event.action in ("start", "promote", "monitor")]
+        failed = [(span, event) for span, event in attempts if event.t_ns in self._failure.outage]
         for span, event in failed[-1:]:
             keys = ("resource", "on")
             same = [other for _, other in failed if all(getattr(other, key) == getattr(event, key) for key in keys)]

@@ -108,6 +108,11 @@ class Cib:
             values |= _pairs(element, f".//{kind}") if element.get("uname") == node else {}
         return values
 
+    def is_cleanly_down(self, node: str) -> bool:
+        """Return whether ``node`` is offline as expected, so that the scheduler sees no need to fence it."""
+        states = (state for state in self.root.iterfind("status/node_state") if state.get("uname") == node)
+        return any(state.get("expected") == state.get("join") == "down" for state in states)
+
     def online_nodes(self) -> list[str]:
         """Return the members whose controller has joined, and the connected remote nodes."""
         return [
