@@ -251,7 +251,9 @@ def saved_outcome(folder: Path) -> Outcome:
     run = load_run_record(folder)
     findings = findings_of(run) if run.judgement.verdict is Verdict.FAIL else ()
     failovers = tuple(failover_durations(run.judgement))
-    return Outcome(run.judgement.verdict, run.judgement.reason, (), str(folder), failovers=failovers, findings=findings)
+    violated = tuple(dict.fromkeys(each.invariant for finding in findings for each in finding.violations))
+    verdict, reason = run.judgement.verdict, run.judgement.reason
+    return Outcome(verdict, reason, violated, str(folder), failovers=failovers, findings=findings)
 
 
 def outcome_of(judgement: Judgement, context: ScenarioContext) -> Outcome:

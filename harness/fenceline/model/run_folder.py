@@ -76,6 +76,7 @@ class _Facts(BaseModel):
     packages: dict[str, str] = {}  # in virtual time: the version of each package in the guests
     sha256: dict[str, str] = {}  # see ``run_hashes``
     verdict_sha256: str = ""  # of verdict.json, from which the history takes its figures
+    variation: list[str] = []  # the values of --fenceline-set
     given: _TopologyReference | None = None  # the topology and the overrides that the scenario named
 
 

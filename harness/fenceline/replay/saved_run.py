@@ -195,8 +195,13 @@ def feature_file(file: str, project: Project, folder: Path) -> Path:
     )
 
 
-def _trusted_feature(file: str, project: Project, folder: Path) -> Path:
-    """Return the absolute path of the run's feature. pytest executes the conftest.py and pytest.ini on that path."""
+def trusted_test(origin: str, project: Project, folder: Path) -> str:
+    """Return the test id ``origin`` of the run in ``folder``, with the absolute path of its feature.
+
+    Raises:
+        NotReplayableError: If the feature is missing or not trusted. pytest executes each conftest.py on its path.
+    """
+    file, _, test = origin.partition("::")
     path = feature_file(file, project, folder)
     if path.suffix not in (".feature", ".py") or not os.path.isfile(path):
         raise NotReplayableError(
@@ -216,7 +221,7 @@ def _trusted_feature(file: str, project: Project, folder: Path) -> Path:
             f"would run the conftest.py files above it: if you trust them, give "
             f"--{ALLOW_EXECUTABLE.name}"
         )
-    return path
+    return f"{path}::{test}"
 
 
 def _run_scenario(saved: SavedRun, project: Project, scratch: Path, watch: Callable[[Any], None]) -> None:
@@ -244,12 +249,11 @@ def _run_scenario(saved: SavedRun, project: Project, scratch: Path, watch: Calla
 
     release = load_run_topology(saved.folder).guest.release
     origin = saved.facts["origin"]
-    file, _, test = origin.partition("::")
-    feature = _trusted_feature(file, project, saved.folder)
+    test = trusted_test(origin, project, saved.folder)
     os.chdir(project.root)
     status = pytest.main(
         [
-            f"{feature}::{test}",
+            test,
             "-qq",  # without the closing "no tests ran" of a replay that the user ended
             "-s",
             "--color=no",  # the command escapes control characters

@@ -109,6 +109,8 @@ class ScenarioContext:
         if run.info.first_seed != run.info.seed and isinstance(self._cluster.driver, ForksMachines):
             self._cluster.driver.reseed(run.info.seed)
         self.run.note(reused=self.pool.reused > reused_before, given={"topology": self.given[0], "changes": changes})
+        if self._settings:
+            self.run.note(variation=list(self._settings))
         self._cluster.waits.first_probes(_CLIENT_TIMEOUT_S)
         self._cluster.waits.workload()  # the cluster may be a reused one, or its services may just have been moved
         self._cluster.append_client.read_inherited()

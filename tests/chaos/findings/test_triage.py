@@ -7,6 +7,7 @@ from dataclasses import replace
 
 import pytest
 
+from fenceline.chaos import scenario_trials
 from fenceline.chaos.campaign_store import Episode
 from fenceline.chaos.experiment import Trials, trial_seed
 from fenceline.chaos.findings.baseline import Entry
@@ -146,3 +147,23 @@ def test_a_finding_that_was_fixed_fails_when_it_comes_back(tmp_path):
     for _ in range(2):
         summary = reported(broken, 2)
         assert summary.status == 1 and "has come back" in summary.text and "first 2000-01-01, last 2100" in summary.text
+
+
+def test_the_failure_of_a_step_is_triaged_with_the_whole_scenario(tmp_path, monkeypatch):
+    finding = replace(FINDING, violations=(Violation("steps", "failed"),))
+    failed = Outcome(Verdict.FAIL, "late", ("steps",), findings=(finding,))
+    calls = []
+
+    def run_scenario(test, options, folder):
+        calls.append(options)
+        return Outcome(Verdict.PASS, "fine") if '--fenceline-set=stack={"token": "5s"}' in options else failed
+
+    monkeypatch.setattr(scenario_trials, "run_scenario", run_scenario)
+    trials = scenario_trials.ScenarioTrials("a.feature::test_a", SCHEDULE, ["--fenceline-seed=0"], tmp_path, 600)
+    triage = Triage([Episode(0, dump_schedule(SCHEDULE), "", failed, 1.0)], NO_BASELINE, shrinks=False)
+    basics = trials.wanted_by(triage.study)
+    assert [len(schedule.actions) for schedule in basics] == [1, 1, 1]
+    trials.add(Episode(0, dump_schedule(schedule), "", Outcome(Verdict.PASS, "fine"), 1.0) for schedule in basics)
+    (case,), _ = triage.results(trials)
+    assert case.remedy and case.is_reliable and case.schedule == SCHEDULE
+    assert len({tuple(options) for options in calls}) == len(calls) == 9  # 3 seeds each: rate, remedy, placebo

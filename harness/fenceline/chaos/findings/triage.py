@@ -115,12 +115,14 @@ class Triage:
     Attributes:
         project_folders: The project's topology folders.
         known: The findings of earlier campaigns by their ids, whose reproducers are run again.
+        shrinks: False if the schedules stand for a scenario, whose steps need all of its faults.
     """
 
     episodes: Sequence[Episode]
     baseline: Baseline
     project_folders: Sequence[Path] = ()
     known: dict[str, KnownFinding] = field(default_factory=dict)
+    shrinks: bool = True
     #: The results of ``_varied``, because a study is called often.
     _variations: dict[tuple[str, int, tuple[str, ...]], Schedule | None] = field(default_factory=dict)
 
@@ -160,6 +162,8 @@ class Triage:
         original, case = case.finding, replace(case, notes=[])
         if self.baseline.accepts(original):
             return case
+        if not self.shrinks:
+            return replace(case, is_minimal=True, is_shrunk=True, notes=["a step failed, so it is not shrunk"])
 
         def is_wanted(finding: Finding) -> bool:
             # If only the amount of harm is new, a schedule with the accepted amount does not show it.
@@ -275,7 +279,7 @@ class Triage:
         return [replace(case, scenario=self._scenario(case)) if case.is_minimal else case for case in cases], fixed
 
     def _scenario(self, case: Case) -> str:
-        if (topology := self._topology(case.schedule)) is None:
+        if not self.shrinks or (topology := self._topology(case.schedule)) is None:
             return ""
         rate = Rate(1, 1) + (case.rate or Rate(0, 0))
         invariant = case.finding.violations[0].invariant

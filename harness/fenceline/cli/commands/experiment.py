@@ -5,14 +5,11 @@ from __future__ import annotations
 import argparse
 import contextlib
 import json
-import signal
-import subprocess
-import sys
 from pathlib import Path
 
-from fenceline.chaos.episode import saved_outcome
 from fenceline.chaos.experiment import ExperimentPlan, OutOfTime, Trials, comparison, seeded, trial_seed, varied
 from fenceline.chaos.outcome import Outcome
+from fenceline.chaos.scenario_trials import run_scenario
 from fenceline.chaos.schedule import Schedule, topology_of
 from fenceline.cli.arguments.base import LATEST
 from fenceline.cli.commands import chaos
@@ -21,9 +18,7 @@ from fenceline.cli.commands.runs import latest_run
 from fenceline.core.disk_space import DiskFullError
 from fenceline.core.project import Project, current_project
 from fenceline.core.trust import ALLOW_EXECUTABLE, ALLOW_PATH
-from fenceline.host.process import signal_child
 from fenceline.model.documents import regular_file
-from fenceline.model.verdict import Verdict
 from fenceline.replay.saved_run import NotReplayableError, differences, load_saved
 from fenceline.report.history import NAME
 
@@ -118,7 +113,6 @@ def _run_schedules(
 def _run_scenario(
     args: argparse.Namespace, project: Project, settings: list[str], seeds: int, outcomes: list[Outcome]
 ) -> None:
-    """Run a scenario with all its steps, which only pytest can do."""
     folder = chaos.output_folder(project, args.output, "replay")
     names = ("driver", "libvirt_uri", "time_scale", "scheduler", "certificates")
     common = [f"--fenceline-{name.replace('_', '-')}={getattr(args, name)}" for name in names if getattr(args, name)]
@@ -126,15 +120,8 @@ def _run_scenario(
     interrupt_on_termination()
     for number in range(seeds):
         for options in ([], variation) if variation else ([],):
-            runs = folder / str(len(outcomes))
-            options = [*options, f"--fenceline-seed={trial_seed(0, number + 1)}", f"--fenceline-runs-dir={runs}"]
-            with subprocess.Popen([sys.executable, "-m", "pytest", "-q", args.schedule, *common, *options]) as pytest:
-                try:
-                    pytest.wait()
-                finally:
-                    signal_child(pytest, signal.SIGTERM)
-                    pytest.wait()
-            finished = sorted({path.parent.resolve() for path in runs.glob("*/verdict.json")})
-            if len(finished) > 1 or not (finished or outcomes):
-                raise chaos.ChaosError(f"{args.schedule} ran {len(finished)} scenarios: name one, as FILE::TEST")
-            outcomes.append(saved_outcome(finished[0]) if finished else Outcome(Verdict.BROKEN, "pytest ran nothing"))
+            options = [*common, *options, f"--fenceline-seed={trial_seed(0, number + 1)}"]
+            outcome = run_scenario(args.schedule, options, folder)
+            if not (outcome.folder or outcomes):
+                raise chaos.ChaosError(f"{outcome.reason}: name one, as FILE::TEST")
+            outcomes.append(outcome)

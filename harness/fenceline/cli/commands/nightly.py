@@ -29,11 +29,13 @@ from fenceline.chaos.profile import load_profile
 from fenceline.chaos.results.allure import write_allure
 from fenceline.chaos.results.page import campaign_page
 from fenceline.chaos.results.summary import CampaignSummary, junit
-from fenceline.chaos.schedule import dump_schedule
+from fenceline.chaos.scenario_trials import ScenarioTrials
+from fenceline.chaos.schedule import SCHEDULE_FILE, Schedule, dump_schedule
 from fenceline.chaos.workers import process
 from fenceline.chaos.workers.fleet import Fleet
 from fenceline.chaos.workers.identity import identity
 from fenceline.chaos.workers.pool import WorkerPool
+from fenceline.cli.arguments.base import LATEST
 from fenceline.cli.commands import baseline as baselines
 from fenceline.cli.commands.chaos import (
     INCONCLUSIVE,
@@ -45,15 +47,20 @@ from fenceline.cli.commands.chaos import (
     reap_dead,
 )
 from fenceline.cli.commands.cluster import interrupt_on_termination, log_progress, provisioned_topology
+from fenceline.cli.commands.runs import latest_run, reading_run
 from fenceline.core.disk_space import reporting_full_disk, require_space
 from fenceline.core.errors import HostError
 from fenceline.core.interrupts import uninterrupted
 from fenceline.core.paths import confined, replace_file
 from fenceline.core.project import Project, current_project
 from fenceline.model.load import name_for_schedules
+from fenceline.replay.saved_run import trusted_test
 from fenceline.report.allure_html import RESULTS
+from fenceline.report.explanation.commands import pytest_options
 from fenceline.report.history import NAME
 from fenceline.report.retention import delete_expired
+from fenceline.report.run_record import load_run_record
+from fenceline.report.tables import violations
 from fenceline.scenario.project_topologies import tested_topology_names
 
 
@@ -126,7 +133,9 @@ def triage(args: argparse.Namespace) -> int:
     """Run a schedule, triage its findings even if the baseline accepts them, and write the report."""
     project = current_project()
     schedule = checked_schedule(args, project)
-    folder, trials = output_folder(project, args.output, "triage"), Trials()
+    folder = output_folder(project, args.output, "triage")
+    scenario_trials = _scenario_trials(args, project, schedule, confined(folder, "scenario"))
+    trials = scenario_trials or Trials()
     begun, accepted = (
         datetime.now(UTC).isoformat(timespec="seconds"),
         baselines.project_baseline(project, args.baseline),
@@ -137,7 +146,7 @@ def triage(args: argparse.Namespace) -> int:
         (outcome,) = trials.outcomes([schedule])
         episode = Episode(0, dump_schedule(schedule), begun, outcome, outcome.seconds)
         others = tuple(each for each in accepted.entries if not any(map(each[1].has_cause, episode.findings)))
-        return Triage([episode], replace(accepted, entries=others), project.topologies)
+        return Triage([episode], replace(accepted, entries=others), project.topologies, shrinks=not scenario_trials)
 
     interrupt_on_termination()
     log_progress(f"to resume: the same command with --output {folder}")
@@ -148,15 +157,34 @@ def triage(args: argparse.Namespace) -> int:
     episodes, (cases, _) = triage_of_run().episodes, triage_of_run().results(trials)
     if not cases:
         outcome = trials.outcomes([schedule])[0]
-        print(f"{outcome.verdict}: {outcome.reason}\nThese faults violate no invariant, so there is nothing to triage.")
+        print(f"{outcome.verdict}: {outcome.reason}\nIt did not fail again, so there is nothing to triage.")
         return INCONCLUSIVE
     baseline = triage_of_run().baseline
-    options, history = baselines.accept_options(project, folder, baseline.path), project.runs.parent / NAME
+    options = baselines.accept_options(project, folder, baseline.path)
+    # A campaign cannot repeat a step, and would take its failure for fixed.
+    history = (folder if scenario_trials else project.runs.parent) / NAME
     summary = CampaignSummary(
         folder.name, episodes, baseline, 1, cases, _known_findings(history), accept_options=options
     )
     write_reports(folder, summary, history)
     return VIOLATED
+
+
+def _scenario_trials(
+    args: argparse.Namespace, project: Project, schedule: Schedule, folder: Path
+) -> ScenarioTrials | None:
+    """Return trials with all steps if ``args.schedule`` is the run of a scenario in which only steps failed."""
+    path = latest_run(project.runs) if args.schedule == LATEST else Path(args.schedule)
+    if not path.is_dir() or (path / SCHEDULE_FILE).exists():
+        return None
+    with reading_run(path):
+        run = load_run_record(path)
+    if {result.check for result in violations(run.judgement)} != {"steps"}:
+        return None
+    test = trusted_test(run.facts.get("origin", ""), project, path)
+    log_progress(f"only a step failed, so the whole scenario is repeated: {test}")
+    options = pytest_options(run.facts, run.history.topology.guest.release)
+    return ScenarioTrials(test, schedule, options, folder, args.time)
 
 
 def run_study(
