@@ -68,7 +68,7 @@ setup:
   # A replica that connects to a primary that hangs ignores connect_timeout. Only a keepalive ends that wait.
   - >-
     printf "cluster_name = '%s'\nprimary_conninfo = 'host=@address@ port=@port@ connect_timeout=2 keepalives_idle=2
-    application_name=%s'\n"
+    keepalives_interval=2 application_name=%s'\n"
     "$(cat /etc/hostname)" "$(cat /etc/hostname)" > /etc/fenceline/postgresql-node.conf
   # All nodes start from the empty database that Debian's package has created in the guest image.
   - >-
