@@ -1069,3 +1069,14 @@ def test_a_failback_that_a_starved_track_script_undoes_is_undecided():
         for quarter in range(4):
             log.add(t + quarter / 4, "guest", "lb1", "tick")
     assert end_and_check(log).verdict is Verdict.UNKNOWN
+
+
+@pytest.mark.parametrize(("restarts", "verdict"), [(2, PASS), (3, FAIL)])
+def test_the_restart_after_a_kill_leaves_another_cause_unused(restarts, verdict):
+    """From a real run: a move had to wait for its node, and was cancelled just after it had stopped the service."""
+    log = base().fault(10, "move", B, healed=40, impact=WEB)
+    log.fault(15, "service-kill", A, id=2, healed=16, impact=WEB, ending={"once": True})
+    for number in range(restarts):
+        restarted_in_place(log, 15.1 + 10 * number, A)
+    result = end_and_check(log)
+    assert result.verdict is verdict, result.reason

@@ -67,7 +67,14 @@ class _Account:
         if self._tally.use(only_paused(history, interruption)):
             return ""
         causes: list[Cause | Split] = [*faults_behind(history, interruption), *splits_behind(history, interruption)]
-        if unused := [cause for cause in causes if self._use(cause, interruption)]:
+        # A kill explains a restart in full, so that restart leaves the other causes unused.
+        kills = [
+            cause
+            for cause in causes
+            if interruption.is_in_place and isinstance(cause, Cause) and cause.record.begin.once
+        ]
+        unused = [cause for cause in kills if self._use(cause, interruption)]
+        if unused := unused or [cause for cause in causes if self._use(cause, interruption)]:
             return unused[0].title
         kind, why_not = _why_not(history, interruption, causes)
         self._tally.fail_unless_starved(
