@@ -106,7 +106,7 @@ def test_the_kernel_log_has_the_journal_too():
         (
             pacemaker,
             "Operation 'reboot' targeting a by unknown node for controld.145@b: Error occurred (complete) | id=4",
-            ("fencing.end", {"action": "reboot", "target": "a", "result": "Error occurred (complete)"}),
+            ("fencing.end", {"action": "reboot", "target": "a", "result": "Error occurred (complete)", "id": "4"}),
         ),
         (pacemaker, "Operation 'reboot' [588] targeting a using fence-a returned 0 | call 5", None),
         (pacemaker, "Result of monitor operation for vip on a: Cancelled | graph action confirmed", None),

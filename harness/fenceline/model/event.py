@@ -623,7 +623,7 @@ class Decision(Event):
     fencing.decided    {target, why}
     fencing.withheld   {target, why}: target is unclean, but will not be fenced
     fencing.disabled   {setting}: the cluster has no fencing, because of that setting if one is given
-    fencing.begin      {target, action}
+    fencing.begin      {target, action, id: that of the request, if the line has one}
     fencing.delayed    {target, delay: seconds}
     fencing.end        {target, action, result}
     vrrp.state         {instance, state: MASTER | BACKUP | FAULT}

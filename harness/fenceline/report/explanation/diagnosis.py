@@ -9,7 +9,7 @@ from fenceline.judge.timeline.history import first, first_ns
 from fenceline.judge.timeline.intervals import Span
 from fenceline.judge.timeline.membership import member_losses
 from fenceline.judge.timeline.node_states import OFF, ON
-from fenceline.model.event import View
+from fenceline.model.event import Paused, View
 from fenceline.report.explanation.failure import Failure
 
 
@@ -103,7 +103,8 @@ class Diagnosis:
         losses += [(event.t_ns, event.member) for event in failure.decisions("member.lost")]
         for record in reversed(failure.faults):
             senders = {sender for _, sender, _ in record.impact.dead_links}
-            silent = (record.impact.lost | senders).intersection(self.topology.service_nodes)
+            paused = {event.node for event in self.history.of(Paused, during=record.span)} & {*record.begin.targets}
+            silent = (record.impact.lost | paused | senders).intersection(self.topology.service_nodes)
             seen = sorted((t_ns, node) for t_ns, node in losses if t_ns >= record.begin.t_ns and node in silent)
             if seen and seen[0][0] > outage.start_ns:
                 return seen[0][1], Span(record.begin.t_ns, seen[0][0])

@@ -39,6 +39,7 @@ class Failure:
 
     ``end_ns`` is the end of the period that can explain the problem, and ``incident`` the downtime that it is about.
     With ``is_error``, the harm is that requests failed at the end of that period, and not for how long.
+    ``exempt`` is the downtime that the check did not count, and that therefore cannot be the cause.
     """
 
     run: RunRecord
@@ -47,6 +48,7 @@ class Failure:
     end_ns: int
     incident: Incident | None = None
     is_error: bool = False
+    exempt: tuple[Span, ...] = ()
 
     @property
     def history(self) -> History:
@@ -96,9 +98,9 @@ class Failure:
 
     @cached_property
     def downtime(self) -> IntervalSet:
-        """The parts of ``outage`` in which requests failed."""
+        """The parts of ``outage`` in which requests failed, and that are not exempt."""
         spans = map(self.history.span_of, self.incident.outages if self.incident else ())
-        return (IntervalSet(spans) or IntervalSet([self.outage])) & [self.outage]
+        return ((IntervalSet(spans) or IntervalSet([self.outage])) & [self.outage]) - IntervalSet(self.exempt)
 
     def down_s(self, times: IntervalSet) -> float:
         """Return the seconds of downtime within ``times``. A degraded period counts with its failing share."""
@@ -205,7 +207,9 @@ def failure_at(run: RunRecord, result: CheckResult, problem: Problem) -> Failure
         if seen_ns is not None and seen_ns in history.span_of(incident):  # whatever came later cannot be the cause
             return Failure(run, harm, problem, seen_ns + SECOND // 5, incident, is_error=True)
         healing_ns = first_ns(event for event in history.of(Healing) if event.t_ns > incident.start_ns)
-        return Failure(run, harm, problem, min(history.span_of(incident).end_ns, healing_ns), incident)
+        uses = (use for use in result.exemptions if use.service in (None, incident.service))
+        exempt = tuple(Span(use.start_ns, use.end_ns) for use in uses)
+        return Failure(run, harm, problem, min(history.span_of(incident).end_ns, healing_ns), incident, exempt=exempt)
     if harm is Harm.NO_FENCING and result.check in INVARIANTS:  # dated by the loss of the node
         return Failure(run, harm, problem, max(at_ns, min(first_ns(history.of(Healing)), history.end_ns)))
     # A lost write is dated by its acknowledgement, but was lost at some time before the client read it back.

@@ -4,10 +4,11 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterator
+from itertools import zip_longest
 
 from fenceline.core.clock import SECOND
 from fenceline.judge.timeline.history import first, first_ns, times_of
-from fenceline.judge.timeline.intervals import FOREVER, Span
+from fenceline.judge.timeline.intervals import FOREVER, IntervalSet, Span
 from fenceline.judge.timeline.node_states import ON
 from fenceline.judge.timeline.resources import vip_key
 from fenceline.model.event import Decision
@@ -46,28 +47,39 @@ class KeepalivedDiagnosis(Diagnosis):
             return
         yield from self._unable_backups(until_takeover)
         yield from self._without_real_servers()
-        vip = vip_key(self.topology.services[failure.service])
-        has_vip = times_of(self.history.while_running(self.history.held(vip, owner)))
+        yield from self._without_master()
         has_left = first(event for event in failure.decisions("vrrp.state", since) if event.node == owner)
-        for span in has_vip.complement() & [until_takeover]:
-            running = set(self.running_nodes((span & since).scaled(0.5).end_ns)) & set(self.topology.cluster_nodes)
-            if running <= {owner}:
-                if has_left or not running:
-                    yield Wait(span, Cause("no-backup", "no backup was running"), is_obstacle=True)
-            elif has_left or owner not in running:
-                settings = self._instance("advert_int", "down_timer_adverts")
-                yield Wait(
-                    span,
-                    Cause(
-                        "member-detection", f"the backup waited for the advertisements of {owner} to time out", settings
-                    ),
-                )
         check = first(self._failed_scripts(owner, since))
         if check and not has_left:
             yield Wait(Span(check.t_ns, until_takeover.end_ns), self._stayed_master(check), is_obstacle=True)
         if record and (owner in hit or (not hit and failure.service in record.impact.disturbed)):
             unnoticed = Span(since.start_ns, first_ns(filter(None, (check, has_left)))) & until_takeover
             yield Wait(unnoticed, self._unnoticed(failure.fault_name(record), check))
+
+    def _without_master(self) -> Iterator[Wait]:
+        """Yield the downtime in which no running director had the address."""
+        failure, history = self.failure, self.history
+        held = history.while_running(history.held(vip_key(self.topology.services[failure.service])))
+        gaps, backups = failure.downtime - times_of(held), self._times_in("BACKUP")
+        settings = self._instance("advert_int", "down_timer_adverts")
+        for span in gaps & backups:
+            text = f"the backup waited for the advertisements of {failure.owner_at(span.start_ns)} to time out"
+            yield Wait(span, Cause("member-detection", text, settings))
+        for span in gaps - backups - self._times_in("MASTER"):
+            yield Wait(span, Cause("no-backup", "no backup was running"), is_obstacle=True)
+
+    def _times_in(self, state: str) -> IntervalSet:
+        """Return when a running director is known to have been in the VRRP ``state``."""
+        spans = []
+        for node in self.topology.cluster_nodes:
+            events = [event for event in self.failure.decisions("vrrp.state", Span()) if event.node == node]
+            stops_ns = [off.span.start_ns for off in self.history.off(node)]
+            for event, later in zip_longest(events, events[1:]):
+                stop_ns = first(t_ns for t_ns in stops_ns if t_ns > event.t_ns) or FOREVER
+                was_killed = later and later.t_ns < stop_ns and "(init)" in later.line  # at an unknown time
+                if event.state == state and not was_killed:
+                    spans.append(Span(event.t_ns, min(later.t_ns if later else FOREVER, stop_ns)))
+        return IntervalSet(spans)
 
     @property
     def _real_servers(self) -> tuple[str, ...]:

@@ -6,6 +6,7 @@ from fenceline.model.log_format import LogFormat
 
 COROSYNC_LOG, PACEMAKER_LOG = "/var/log/corosync/corosync.log", "/var/log/pacemaker/pacemaker.log"
 _TIME = r"\w{3} +\d+ [\d:.]+ +"
+_REQUEST_ID = r"(?: ?\| id=(?P<id>\w+))?"
 _OPERATION = r"(?P<action>\S+) operation for (?P<resource>\S+) on (?P<on>[^\s:]+)"
 _TRANSITION_KEY = r"transition_key=\d+:(?P<transition>\d+)"
 #: What precedes an agent's exit status in a result: "TEXT | ... rc=7", or nothing in "7 (TEXT)" before 2.0.4. The text
@@ -39,12 +40,12 @@ LOG_FORMAT = LogFormat(
         ("placement.refused", r"(?P<resource>\S+) cannot run (?P<why>on \S+ due to reaching migration threshold)"),
         ("fencing.decided", r"(?:Cluster|Remote) node (?P<target>\S+) will be fenced: (?P<why>.+)"),
         ("fencing.withheld", r"(?:Cluster|Remote) node (?P<target>\S+) is unclean: (?P<why>.+)"),
-        ("fencing.begin", r"Requesting peer fencing \((?P<action>\w+)\) targeting (?P<target>\S+)"),
+        ("fencing.begin", rf"Requesting peer fencing \((?P<action>\w+)\) targeting (?P<target>\S+){_REQUEST_ID}"),
         ("fencing.delayed", r"Delaying '\w+' action targeting (?P<target>\S+) using \S+ for (?P<delay>\d+)s"),
         (
             "fencing.end",
             r"Operation '(?P<action>\w+)' targeting (?P<target>\S+) (?:by (?:unknown node|\S+) )?"
-            r"for \S+: (?P<result>[^|]+)",
+            rf"for \S+: (?P<result>[^|]+){_REQUEST_ID}",
         ),
         ("fencing.disabled", r'<nvpair (?=.*name="(?P<setting>stonith-enabled)").*value="(?i:false|no|off|n|0)"'),
     ),

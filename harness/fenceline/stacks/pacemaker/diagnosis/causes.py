@@ -159,8 +159,8 @@ class PacemakerDiagnosis(Diagnosis):
 
     def _why_fenced(self, victim: str, t_ns: int) -> Iterator[Cause]:
         failure, history = self.failure, self.history
-        boots = history.boots(victim, Span(failure.span.start_ns, t_ns - 1))
-        before = Span(boots[-1].t_ns if boots else failure.span.start_ns, t_ns)
+        boots = history.boots(victim, Span(history.ready_ns, t_ns - 1))
+        before = Span(boots[-1].t_ns if boots else min(history.ready_ns, failure.span.start_ns), t_ns)
         decisions = [event for event in failure.decisions("fencing.decided", before) if event.target == victim]
         if not decisions:
             if any(off.why in ("watchdog", "sysrq") for off in history.of(PoweredOff, victim, before)):
@@ -169,8 +169,10 @@ class PacemakerDiagnosis(Diagnosis):
                 yield Cause("self-fencing", f"{victim} reset itself{self.since_fault(t_ns)}{said}", settings)
             for line in failure.logged(rf"Client (?!pacemaker-controld).* wants to fence .*{re.escape(victim)}"):
                 yield Cause("external-fencing", f"the scheduler had not asked for that fencing{cited(line)}")
+            yield from self._fencings.late(victim, before.start_ns)
             return
-        decision, node = decisions[0], str(decisions[0].node)
+        decision = next(event for event in decisions if event.why == decisions[-1].why)
+        node = str(decision.node)
         connection = [end for end in failure.decisions("operation.end", before) if end.resource == victim]  # a remote's
         connected_ns = [end.t_ns for end in connection if end.action == "start" and end.has_succeeded]
         since = Span(max([before.start_ns - SECOND, *connected_ns]), t_ns)
@@ -200,7 +202,8 @@ class PacemakerDiagnosis(Diagnosis):
                 policy = action != "stop" and self._cib.operation_text(resource, action, "on-fail=(?:fence|standby)")
                 has_left = action == "monitor" and any(self._service.placement.failed_on(node))
                 threshold = has_left and self._cib.meta(resource, "migration-threshold")[1]
-                text = f"{self.since_fault(event.t_ns).strip() or 'without a fault'}, {cause.text}"
+                when = self.since_fault(event.t_ns) if event.t_ns > self.history.first_fault_ns else "without a fault"
+                text = ", ".join(filter(None, (when.strip(), cause.text)))
                 yield Cause(cause.name, text, listed(policy, cause.settings, threshold))
 
     def _why_stopped(self, t_ns: int) -> Iterator[Cause]:

@@ -40,13 +40,15 @@ class Fencings:
         requests = [begin for begin in failure.decisions("fencing.begin") if begin.action != "on"]
         for request in requests:
             target = request.target
-            if request.t_ns <= until_ns.get((request.node, target), 0):
-                continue
-            ends = [end for end in self._ends if end.target == target and end.t_ns >= request.t_ns]
+            earlier = {other.id for other in requests if other.id and other.t_ns < request.t_ns}
+            answers = (end for end in self._ends if end.target == target and end.id not in earlier)
+            ends = [end for end in answers if end.t_ns >= request.t_ns]
             stops_ns = [off.span.start_ns for off in failure.history.off(str(request.node))]
             end_ns = min(
                 [first_ns(end for end in ends if end.has_succeeded), *(ns for ns in stops_ns if ns > request.t_ns)]
             )
+            if end_ns <= until_ns.get((request.node, target), 0):  # a retry
+                continue
             span, until_ns[request.node, target] = Span(request.t_ns, end_ns), end_ns
             failed = first(end for end in ends if end.t_ns < end_ns and not end.has_succeeded)
             # Without a device, the fencer waits for one until the request times out.
@@ -126,6 +128,14 @@ class Fencings:
             if target in nodes or impact.unable_to_fence - {target}:
                 return self._failure.fault_name(record)
         return ""
+
+    def late(self, target: str, boot_ns: int) -> Iterator[Cause]:
+        """Yield what held up the last request to fence ``target`` before ``boot_ns``, which was then carried out."""
+        for request in reversed(self._failure.decisions("fencing.begin", Span(0, boot_ns))):
+            if request.target == target and request.action != "on":
+                slow = self._slow(target, Span(request.t_ns, self._failure.end_ns))
+                yield Cause(slow.name, f"{target} had booted again while {slow.text}", slow.settings)
+                return
 
     def false_confirmations(self) -> Iterator[Cause]:
         """Yield each fencing that was reported as done while its target kept running."""
