@@ -22,7 +22,6 @@ from fenceline.chaos.schedule import (
     Action,
     Schedule,
     dump_schedule,
-    intrinsic_duration_s,
     resolve_roles,
     service_of,
 )
@@ -30,7 +29,7 @@ from fenceline.chaos.states import StateTracker, track_states
 from fenceline.core.clock import Flag, Task
 from fenceline.core.errors import ClusterError, FaultError, FencelineError
 from fenceline.core.project import current_project
-from fenceline.faults import ActiveFault, make_fault
+from fenceline.faults import ActiveFault, duration_of, make_fault
 from fenceline.faults.requirements import local_environment, unmet_requirements
 from fenceline.model.event import EpisodeAction, EpisodeBegin, EpisodeEnd, Event, SkippedAction
 from fenceline.scenario.anchors import AnchoredAction, anchor_predicate
@@ -213,7 +212,7 @@ class ScheduleExecutor:
         active = self._inject(number, action, fault)
         if active is None:
             return
-        seconds = action.lasts if action.lasts is not None else intrinsic_duration_s(fault)
+        seconds = action.lasts if action.lasts is not None else duration_of(fault) or None
         if seconds is None and not self.heals_all:
             return
         self._finished.wait(self.schedule.length if seconds is None else seconds)

@@ -27,8 +27,7 @@ import yaml
 from pydantic import Field, ValidationError, model_validator
 
 from fenceline.core.errors import FaultError, FencelineError
-from fenceline.faults import FAULTS, Fault, duration_of, make_fault
-from fenceline.faults.claims import OneShot
+from fenceline.faults import FAULTS, make_fault
 from fenceline.faults.compatibility import incompatibility
 from fenceline.faults.parameters import NODE, types_of
 from fenceline.model.documents import errors_text, read_mapping
@@ -86,11 +85,6 @@ class Action(Strict):
     def __str__(self) -> str:
         parameters = " ".join(f"{name}={_value_text(value)}" for name, value in self.parameters.items())
         return f"{self.when}: {self.fault} {parameters}".rstrip() + (f", for {self.lasts:g} s" if self.lasts else "")
-
-
-def intrinsic_duration_s(fault: Fault) -> float | None:
-    """Return after how many seconds ``fault`` ends by itself, or None if it stays active until it is healed."""
-    return duration_of(fault) or (0.0 if isinstance(fault, OneShot) else None)
 
 
 def _value_text(value: Any) -> str:

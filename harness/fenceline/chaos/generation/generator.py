@@ -22,7 +22,6 @@ from fenceline.chaos.schedule import (
     ACTIVE_NODE_NOW,
     Action,
     Schedule,
-    intrinsic_duration_s,
     probe_interval_for,
     resolve_roles,
     service_of,
@@ -32,7 +31,7 @@ from fenceline.chaos.step_writer import StepWriter
 from fenceline.core.distribution import DISTRIBUTION
 from fenceline.core.errors import FaultError, FencelineError
 from fenceline.faults import FAULTS, duration_of, make_fault
-from fenceline.faults.claims import claims_of
+from fenceline.faults.claims import OneShot, claims_of
 from fenceline.faults.compatibility import incompatibility
 from fenceline.faults.parameters import NODE, Count, NameList, Number, types_of
 from fenceline.faults.samples import RoleMap, chaos_samples, fault_from_sample
@@ -188,7 +187,7 @@ class ScheduleGenerator:
         if ends_by_itself:
             fault = _with_parameter(fault, "seconds", seconds) or fault
         stays_active = (
-            intrinsic_duration_s(fault) is None
+            not (duration_of(fault) or isinstance(fault, OneShot))
             and self.profile.share_unhealed
             and stream.happens(self.profile.share_unhealed)
         )
@@ -310,7 +309,7 @@ class ScheduleGenerator:
         ]
 
     def _intrinsic_duration_s(self, action: Action) -> float | None:
-        return intrinsic_duration_s(self._faults(action)[0])  # The duration does not depend on the target.
+        return duration_of(self._faults(action)[0]) or None  # The duration does not depend on the target.
 
     def _impacts_and_claims(self, action: Action) -> tuple[tuple, frozenset]:
         key = f"{action.fault} {action.parameters}"
