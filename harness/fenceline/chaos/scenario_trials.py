@@ -34,11 +34,13 @@ def run_scenario(test: str, options: Sequence[str], parent: Path) -> Outcome:
     if not finished():
         # Variations and repetitions would distort the project's history.
         output = [f"--fenceline-runs-dir={folder}", f"--fenceline-history={folder / NAME}"]
-        with subprocess.Popen([sys.executable, "-m", "pytest", "-q", test, *options, *output]) as pytest:
+        command = [sys.executable, "-m", "pytest", "-q", test, *options, *output]
+        # In a session of its own, Ctrl-C reaches pytest only once.
+        with subprocess.Popen(command, start_new_session=True) as pytest:
             try:
                 pytest.wait()
             finally:
-                signal_child(pytest, signal.SIGTERM)
+                signal_child(pytest, signal.SIGINT)
                 pytest.wait()
     if len(runs := finished()) > 1:
         raise ScheduleError(f"{test} ran {len(runs)} scenarios: name one, as FILE::TEST")

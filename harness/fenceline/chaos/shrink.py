@@ -64,6 +64,7 @@ class ShrinkResult:
         after: The failure rate of ``schedule``.
         last_failure: The outcome of the latest failing run of a schedule that was kept.
         is_minimal: Whether each of its actions was found to be needed.
+        broken: Why a smaller schedule could not be tested, or "".
         timed_out: Whether the time limit ended the search.
     """
 
@@ -75,6 +76,7 @@ class ShrinkResult:
     last_failure: Outcome | None = None
     runs: int = 0
     is_minimal: bool = False
+    broken: str = ""
     timed_out: bool = False
 
 
@@ -109,6 +111,7 @@ class Shrinker:
         self._result: ShrinkResult | None = None
         self._select: Callable[[Finding], bool] = lambda finding: True
         self._original: Finding | None = None
+        self._last_outcome: Outcome | None = None
         #: The last failing run of each schedule, by its key.
         self._failures: dict[str, tuple[Schedule, Outcome, Finding]] = {}
 
@@ -138,7 +141,7 @@ class Shrinker:
                     for smaller in change(result):
                         result.schedule = smaller
                         accepted.append(smaller)
-                    result.is_minimal = True
+                    result.is_minimal = not result.broken
                 if self._is_confirmed(result, accepted):
                     break
         except OutOfTime:
@@ -172,7 +175,7 @@ class Shrinker:
             raise OutOfTime
         trial = seeded(schedule, self._attempts[schedule.key])
         try:
-            outcome = self._run_schedule(trial)
+            outcome = self._last_outcome = self._run_schedule(trial)
         except ScheduleError:  # a simpler form of an action need not fit the topology
             if self._result is None:
                 raise
@@ -210,6 +213,8 @@ class Shrinker:
             has_failed = self._run_once(schedule)
             undecided += has_failed is None
             rate = self._count(schedule, has_failed)
+        if not rate.runs and self._last_outcome and self._last_outcome.is_broken:
+            result.broken = self._last_outcome.reason
         kept = rate.failures > 0 and not rate.is_lower(result.before)
         result.attempts.append(Attempt(description, rate, kept, len(schedule.actions)))
         self._log_progress(f"  {description}: {rate.failures} of {rate.runs}{': kept' if kept else ''}")
@@ -219,7 +224,7 @@ class Shrinker:
 
     def _remove_actions(self, result: ShrinkResult) -> Iterator[Schedule]:
         """Delta debugging (Zeller's ddmin) over the actions. The suspected faults alone are tried first."""
-        suspects = {fault.partition(" ")[0] for fault in result.finding.faults}
+        suspects = result.finding.fault_names
         smaller = result.schedule.with_actions([each for each in result.schedule.actions if each.fault in suspects])
         if 0 < len(smaller.actions) < len(result.schedule.actions) and self._still_fails(smaller, "only the suspects"):
             yield smaller

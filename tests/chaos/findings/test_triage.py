@@ -167,3 +167,31 @@ def test_the_failure_of_a_step_is_triaged_with_the_whole_scenario(tmp_path, monk
     (case,), _ = triage.results(trials)
     assert case.remedy and case.is_reliable and case.schedule == SCHEDULE
     assert len({tuple(options) for options in calls}) == len(calls) == 9  # 3 seeds each: rate, remedy, placebo
+
+
+def test_a_symptom_is_not_shrunk_to_the_accepted_one_of_another_fault():
+    def symptom(fault: str) -> Finding:
+        return Finding((DOWN,), "monitor-slow", True, (fault,))
+
+    def run(schedule: Schedule) -> Episode:
+        findings = tuple(symptom(each.fault) for each in schedule.actions if each.fault != "stun")
+        outcome = Outcome(Verdict.FAIL, "bad", (DOWN.invariant,), findings=findings)
+        return Episode(0, dump_schedule(schedule), "2000", outcome if findings else Outcome(Verdict.PASS, ""), 1.0)
+
+    harm = {DOWN.invariant: {DOWN.kind: 60}}
+    entry = Entry(reason="known", topologies=("web-iscsi",), cause=symptom("reboot").key, harm=harm)
+    triage, trials = Triage([run(SCHEDULE)], replace(NO_BASELINE, entries=((1, entry),))), Trials()
+    for _ in range(20):
+        trials.add(map(run, trials.wanted_by(triage.study)))
+    (case,) = triage.unaccepted(triage.results(trials)[0])
+    assert case.finding.key == "monitor-slow after hang" and case.fault_count == 1
+
+
+def test_broken_runs_do_not_show_that_a_finding_needs_several_faults():
+    failed = Outcome(Verdict.FAIL, "bad", (DOWN.invariant,), findings=(FINDING,))
+    episodes = [Episode(0, dump_schedule(SCHEDULE), "2000", failed, 1.0)]
+    triage, trials, broken = Triage(episodes, NO_BASELINE), Trials(episodes), Outcome(Verdict.BROKEN, "no memory")
+    for _ in range(40):
+        trials.add(Episode(0, dump_schedule(each), "", broken, 1.0) for each in trials.wanted_by(triage.study))
+    summary = CampaignSummary("night", episodes, NO_BASELINE, 1, triage.results(trials)[0])
+    assert summary.status == 1 and "could not shrink" in summary.text and "no memory" in summary.text

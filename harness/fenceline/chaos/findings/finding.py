@@ -36,8 +36,8 @@ class Violation:
 
     @property
     def is_safety(self) -> bool:
-        """Whether it harms more than availability. That is assumed of an unknown invariant."""
-        return self.invariant not in INVARIANTS or INVARIANTS[self.invariant].safety
+        """Whether it harms more than availability. That is assumed of an unknown invariant, but not of a step."""
+        return INVARIANTS[self.invariant].safety if self.invariant in INVARIANTS else self.invariant != "steps"
 
     def __str__(self) -> str:
         return f"{self.invariant}: {self.kind or 'no details'}" + (f", {self.seconds:.1f} s" if self.seconds else "")
@@ -83,6 +83,11 @@ class Finding:
     def id(self) -> str:
         """Ten hexadecimal digits, which are the same in every campaign and on every host."""
         return hashlib.sha256(f"{self.topology}\n{self.key}".encode()).hexdigest()[:10]
+
+    @property
+    def fault_names(self) -> set[str]:
+        """The ``faults`` without their parameters."""
+        return {fault.partition(" ")[0] for fault in self.faults}
 
     def violates(self, invariant: str) -> bool:
         """Return whether its harm includes a violation of ``invariant``."""

@@ -32,11 +32,15 @@ _UNEXPLAINED = "unexplained"
 class _Violated(NamedTuple):
     result: CheckResult
     problem: Problem
+    violation: Violation
 
-    @property
-    def violation(self) -> Violation:
-        seconds = Span(self.problem.start_ns, self.problem.end_ns).seconds
-        return Violation(self.result.check, self.problem.kind, round(min(max(seconds, 0.0), 1e9), 3))
+
+def _violated(run: RunRecord, result: CheckResult, problem: Problem) -> _Violated:
+    """The harm of an outage is the downtime that the check has counted, and not the time from its start to its end."""
+    span = Span(problem.start_ns, problem.end_ns)
+    failure = failure_at(run, result, problem) if result.check == "failover budget" else None
+    seconds = failure.down_s(failure.counted & [span]) if failure and failure.incident else span.seconds
+    return _Violated(result, problem, Violation(result.check, problem.kind, round(min(max(seconds, 0.0), 1e9), 3)))
 
 
 def findings_of(run: RunRecord) -> tuple[Finding, ...]:
@@ -46,7 +50,7 @@ def findings_of(run: RunRecord) -> tuple[Finding, ...]:
     violated, the cluster's state is arbitrary, so all later harm to availability belongs to that incident.
     """
     failed = [result for result in violations(run.judgement) if result.verdict is Verdict.FAIL]
-    everything = (_Violated(result, problem) for result in failed for problem in problems_of(run, result))
+    everything = (_violated(run, result, problem) for result in failed for problem in problems_of(run, result))
     incidents: list[list[_Violated]] = []
     for violated in sorted(everything, key=lambda each: each.problem.start_ns):
         if incidents and _follows_from(run, violated, incidents[-1]):
@@ -71,7 +75,7 @@ def _finding(run: RunRecord, incident: list[_Violated], worst_first: list[CheckR
     root = min(incident, key=lambda each: not each.violation.is_safety)
     worst = min(incident, key=lambda each: worst_first.index(each.result))
     harm = [each.problem.message.rstrip(".") + "." for each in (worst if worst.violation.is_safety else root, root)]
-    failure = failure_at(run, *root)
+    failure = failure_at(run, root.result, root.problem)
     cause, sentences = diagnose(failure)
     advice = advice_for(cause, diagnoses_of(failure)) if cause else None
     records = _suspects(run, root)

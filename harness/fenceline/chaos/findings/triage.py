@@ -165,7 +165,13 @@ class Triage:
         if not self.shrinks:
             return replace(case, is_minimal=True, is_shrunk=True, notes=["a step failed, so it is not shrunk"])
 
+        siblings = {each.key for episode in case.episodes for each in episode.findings}
+
         def is_wanted(finding: Finding) -> bool:
+            # The suspects of a symptom may be wrong. But another fault may have that symptom for a known reason.
+            is_known = finding.key in siblings or self.baseline.accepts(replace(finding, topology=original.topology))
+            if finding.key != original.key and is_known and finding.fault_names.isdisjoint(original.fault_names):
+                return False
             # If only the amount of harm is new, a schedule with the accepted amount does not show it.
             same = replace(original, violations=finding.violations)
             return finding.repeats(original) and not self.baseline.accepts(same)
@@ -182,6 +188,8 @@ class Triage:
         finding = replace(result.finding, violations=harm, topology=original.topology)
         folder = result.last_failure.folder if result.last_failure else case.folder
         case.is_minimal, case.is_shrunk = result.is_minimal, not result.timed_out
+        if result.broken:
+            case.notes.append(f"a run was BROKEN (use a new --output to repeat it): {result.broken}")
         return replace(case, finding=finding, schedule=result.schedule, folder=folder)
 
     def _is_fixed(self, known: KnownFinding, trials: Trials) -> bool:

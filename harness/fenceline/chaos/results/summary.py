@@ -188,6 +188,7 @@ class CampaignSummary:
             "one fault is enough": case.is_minimal and case.fault_count <= 1,
             f"it was fixed on {known.fixed[:10]}, and has come back": has_returned,
             "its entry has expired": self.baseline.is_overdue(finding),
+            "triage could not shrink it": case.is_shrunk and not case.is_minimal,
             "triage had no time for it": not case.is_minimal,
             "open findings fail too": self.fails_on_open,
         }
@@ -197,7 +198,7 @@ class CampaignSummary:
         elif any(reasons.values()):
             state, reason = FindingState.FAILED, next(text for text, applies in reasons.items() if applies)
         accept = ["fenceline", "chaos", "accept", finding.id, *self.accept_options, "--reason=..."]
-        command = shlex.join(accept) if unaccepted and finding.cause else ""
+        command = shlex.join(accept) if unaccepted and finding.cause and not finding.violates("steps") else ""
         return FindingSummary(case, state, reason, unaccepted, self.baseline.describe_match(finding), command, record)
 
     def status_of(self, episode: Episode) -> tuple[EpisodeStatus, str]:

@@ -159,10 +159,10 @@ def triage(args: argparse.Namespace) -> int:
         outcome = trials.outcomes([schedule])[0]
         print(f"{outcome.verdict}: {outcome.reason}\nIt did not fail again, so there is nothing to triage.")
         return INCONCLUSIVE
-    baseline = triage_of_run().baseline
+    baseline = replace(accepted, entries=())
     options = baselines.accept_options(project, folder, baseline.path)
     # A campaign cannot repeat a step, and would take its failure for fixed.
-    history = (folder if scenario_trials else project.runs.parent) / NAME
+    history = (folder / "scenario" if scenario_trials else project.runs.parent) / NAME
     summary = CampaignSummary(
         folder.name, episodes, baseline, 1, cases, _known_findings(history), accept_options=options
     )

@@ -97,10 +97,15 @@ class Failure:
         return Span(self.incident.start_ns, self.end_ns) if self.incident else self.span
 
     @cached_property
-    def downtime(self) -> IntervalSet:
-        """The parts of ``outage`` in which requests failed, and that are not exempt."""
+    def counted(self) -> IntervalSet:
+        """When requests failed in the incident, without the exempt times. Without an incident it is ``outage``."""
         spans = map(self.history.span_of, self.incident.outages if self.incident else ())
-        return ((IntervalSet(spans) or IntervalSet([self.outage])) & [self.outage]) - IntervalSet(self.exempt)
+        return (IntervalSet(spans) or IntervalSet([self.outage])) - IntervalSet(self.exempt)
+
+    @cached_property
+    def downtime(self) -> IntervalSet:
+        """The ``counted`` times that can explain the failure."""
+        return self.counted & [self.outage]
 
     def down_s(self, times: IntervalSet) -> float:
         """Return the seconds of downtime within ``times``. A degraded period counts with its failing share."""
