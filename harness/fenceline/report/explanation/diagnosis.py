@@ -109,7 +109,10 @@ class Diagnosis:
             if seen and seen[0][0] > outage.start_ns:
                 return seen[0][1], Span(record.begin.t_ns, seen[0][0])
             if not seen and failure.old_owner in record.impact.lost:
-                return str(failure.old_owner), record.span
+                # A node that boots again in time is never dropped. Its peers learn of that from the next membership.
+                views = self.history.of(View, during=Span(record.begin.t_ns))
+                end_ns = first(view.t_ns for view in views if view.node != failure.old_owner)
+                return str(failure.old_owner), Span(record.begin.t_ns, end_ns or record.span.end_ns)
         return None
 
     def loss_of_live_member(self, node: str | None = None, survivor: str | None = None) -> str:
