@@ -89,21 +89,22 @@ class Trials:
     def __init__(self, episodes: Iterable[Episode] = ()) -> None:
         self._outcomes: dict[str, Outcome] = {}
         self._wanted: list[Schedule] = []
+        self._wanted_last: list[Schedule] = []
         self.add(episodes)
 
     def add(self, episodes: Iterable[Episode]) -> None:
         """Add the outcomes of those ``episodes`` that have finished."""
         self._outcomes |= {episode.schedule: episode.outcome for episode in episodes if episode.outcome}
 
-    def outcomes(self, schedules: Sequence[Schedule]) -> list[Outcome]:
-        """Return the outcome of each of ``schedules``.
+    def outcomes(self, schedules: Sequence[Schedule], can_wait: bool = False) -> list[Outcome]:
+        """Return the outcome of each of ``schedules``. With ``can_wait``, they run after all others.
 
         Raises:
             OutOfTime: If some are not known. ``wanted_by`` then returns those.
         """
         texts = list(map(dump_schedule, schedules))
         if missing := [schedule for schedule, text in zip(schedules, texts, strict=True) if text not in self._outcomes]:
-            self._wanted += missing
+            (self._wanted_last if can_wait else self._wanted).extend(missing)
             raise OutOfTime
         return [self._outcomes[text] for text in texts]
 
@@ -113,10 +114,10 @@ class Trials:
 
     def wanted_by(self, study: Callable[[Trials], object]) -> list[Schedule]:
         """Return the schedules that ``study`` waits for, in the order in which it asked."""
-        self._wanted = []
+        self._wanted, self._wanted_last = [], []
         with contextlib.suppress(OutOfTime):
             study(self)
-        return self._wanted
+        return self._wanted + self._wanted_last
 
 
 @dataclass(frozen=True)

@@ -61,12 +61,12 @@ class ScenarioTrials(Trials):
         self._test, self._original, self._options, self._folder = test, schedule, options, folder
         self._deadline_s = HOST_CLOCK.now() + time_s
 
-    def outcomes(self, schedules: Sequence[Schedule]) -> list[Outcome]:
+    def outcomes(self, schedules: Sequence[Schedule], can_wait: bool = False) -> list[Outcome]:
         for schedule in schedules:
             text = dump_schedule(schedule)
             if self._is_scenario(schedule) and text not in self._outcomes and HOST_CLOCK.now() < self._deadline_s:
                 self._outcomes[text] = run_scenario(self._test, self._options_for(schedule), self._folder)
-        return super().outcomes(schedules)
+        return super().outcomes(schedules, can_wait)
 
     def wanted_by(self, study: Callable[[Trials], object]) -> list[Schedule]:
         return [schedule for schedule in super().wanted_by(study) if not self._is_scenario(schedule)]

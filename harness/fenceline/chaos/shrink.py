@@ -64,6 +64,7 @@ class ShrinkResult:
         after: The failure rate of ``schedule``.
         last_failure: The outcome of the latest failing run of a schedule that was kept.
         is_minimal: Whether each of its actions was found to be needed.
+        needs_several: Whether each of its actions was tried alone, and none was enough.
         broken: Why a smaller schedule could not be tested, or "".
         timed_out: Whether the time limit ended the search.
     """
@@ -76,6 +77,7 @@ class ShrinkResult:
     last_failure: Outcome | None = None
     runs: int = 0
     is_minimal: bool = False
+    needs_several: bool = False
     broken: str = ""
     timed_out: bool = False
 
@@ -89,7 +91,7 @@ class Shrinker:
         log_progress: Receives each line of progress.
         moments: Finds moments to anchor actions to. Without it, times stay absolute.
         times: How often the original and the final schedule are repeated, each time with another seed.
-        is_quick: Only remove actions and the idle time before the first.
+        is_quick: Only remove actions and the idle time before the first. Begin with each action alone.
     """
 
     def __init__(
@@ -134,14 +136,17 @@ class Shrinker:
         result = self._result = ShrinkResult(schedule, self._original, before, before)
         accepted = [schedule]
         changes = [self._remove_actions, self._start_earlier]
-        changes += [] if self._is_quick else [self._simplify_parameters, self._shorten_gaps, self._anchor_actions]
+        if self._is_quick:
+            changes.insert(0, self._keep_one_action)
+        else:
+            changes += [self._simplify_parameters, self._shorten_gaps, self._anchor_actions]
         try:
             while True:
                 for change in changes:
                     for smaller in change(result):
                         result.schedule = smaller
                         accepted.append(smaller)
-                    result.is_minimal = not result.broken
+                    result.is_minimal |= change == self._remove_actions and not result.broken
                 if self._is_confirmed(result, accepted):
                     break
         except OutOfTime:
@@ -221,6 +226,15 @@ class Shrinker:
         return kept
 
     # Fewer actions.
+
+    def _keep_one_action(self, result: ShrinkResult) -> Iterator[Schedule]:
+        actions = result.schedule.actions
+        for action in sorted(actions, key=lambda each: each.fault not in result.finding.fault_names):
+            single = result.schedule.with_actions([action])
+            if len(actions) == 1 or self._still_fails(single, f"only {action.fault}"):
+                yield single
+                return
+        result.needs_several = not result.broken
 
     def _remove_actions(self, result: ShrinkResult) -> Iterator[Schedule]:
         """Delta debugging (Zeller's ddmin) over the actions. The suspected faults alone are tried first."""

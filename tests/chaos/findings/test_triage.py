@@ -195,3 +195,8 @@ def test_broken_runs_do_not_show_that_a_finding_needs_several_faults():
         trials.add(Episode(0, dump_schedule(each), "", broken, 1.0) for each in trials.wanted_by(triage.study))
     summary = CampaignSummary("night", episodes, NO_BASELINE, 1, triage.results(trials)[0])
     assert summary.status == 1 and "could not shrink" in summary.text and "no memory" in summary.text
+
+
+def test_a_finding_is_open_once_each_fault_has_passed_alone():
+    (finding,) = night(needs("reboot", "hang"), runs=3).findings
+    assert finding.state == "open" and not finding.case.is_minimal

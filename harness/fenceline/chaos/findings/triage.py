@@ -51,6 +51,7 @@ class Case:
         finding: It has the harm of all ``episodes``, and the faults of the smallest schedule so far.
         schedule: The smallest schedule that has shown it, and ``folder`` the run folder of that schedule.
         is_minimal: Whether each action of ``schedule`` is needed. Without a reproduction, none was removed.
+        needs_several: Whether it is known that none of them is enough alone.
         is_shrunk: Whether ``schedule`` is final.
         rate: How often it recurred with other seeds.
         remedy: The lines of a diff of the topology that ends it.
@@ -63,6 +64,7 @@ class Case:
     schedule: Schedule
     folder: str
     is_minimal: bool = False
+    needs_several: bool = False
     is_reproduced: bool = True
     is_shrunk: bool = False
     rate: Rate | None = None
@@ -133,13 +135,13 @@ class Triage:
     def study(self, trials: Trials) -> tuple[list[Case], list[str]]:
         """Return the cases, and the ids of the known findings that are fixed.
 
-        All cases are shrunk first, because the gate depends on that.
+        The gate depends on whether one fault is enough, so that is tested first. Smaller sets of faults come last.
         """
         merged: dict[str, Case] = {}
         for case in (self._shrunk(case, trials) for case in self._untriaged):
             # Without their idle faults, several symptoms may turn out to be the same.
             if other := merged.get(case.finding.id):
-                best = min(other, case, key=lambda each: (not each.is_minimal, each.fault_count))
+                best = min(other, case, key=lambda each: (each.needs_several, not each.is_minimal, each.fault_count))
                 harm = longest([*best.finding.violations, *other.finding.violations, *case.finding.violations])
                 episodes = {each.number: each for each in (*other.episodes, *case.episodes)}.values()
                 case = replace(best, finding=replace(best.finding, violations=harm), episodes=list(episodes))
@@ -176,8 +178,11 @@ class Triage:
             same = replace(original, violations=finding.violations)
             return finding.repeats(original) and not self.baseline.accepts(same)
 
+        def run(schedule: Schedule) -> Outcome:
+            return trials.outcomes([schedule], can_wait=1 < len(schedule.actions) < len(case.schedule.actions))[0]
+
         times = 1 if is_repeatable(case.schedule.driver, None) else _SEEDS
-        shrinker = Shrinker(lambda schedule: trials.outcomes([schedule])[0], times=times, is_quick=True)
+        shrinker = Shrinker(run, times=times, is_quick=True)
         try:
             result = shrinker.shrink(case.schedule, is_wanted)
         except OutOfTime:
@@ -188,6 +193,7 @@ class Triage:
         finding = replace(result.finding, violations=harm, topology=original.topology)
         folder = result.last_failure.folder if result.last_failure else case.folder
         case.is_minimal, case.is_shrunk = result.is_minimal, not result.timed_out
+        case.needs_several = result.needs_several
         if result.broken:
             case.notes.append(f"a run was BROKEN (use a new --output to repeat it): {result.broken}")
         return replace(case, finding=finding, schedule=result.schedule, folder=folder)

@@ -189,7 +189,7 @@ class CampaignSummary:
             f"it was fixed on {known.fixed[:10]}, and has come back": has_returned,
             "its entry has expired": self.baseline.is_overdue(finding),
             "triage could not shrink it": case.is_shrunk and not case.is_minimal,
-            "triage had no time for it": not case.is_minimal,
+            "triage had no time for it": not (case.is_minimal or case.needs_several),
             "open findings fail too": self.fails_on_open,
         }
         state, reason = FindingState.OPEN, "it needs several faults, and harms only availability"
