@@ -159,3 +159,12 @@ sbd-misses-quorum-loss:
 several-timeouts:
   names: ["`timeout=40s` of the demote", "`timeout=40s` of the stop", "notify"]
   omits: ["retrying"]
+sbd-without-quorum:
+  names: ["no-quorum-policy=ignore"]
+reboot-within-token:
+  names: ["for 49.6 s", "token 40000"]
+late-fencing:
+  names: ["had booted again", "priority-fencing-delay=60s"]
+exempt-then-adverts:
+  names: ["for 32.2 s", "advert_int 10"]
+  omits: ["no backup"]

@@ -156,9 +156,8 @@ class Fencings:
             elif not effects and history.power_at(target, end.t_ns) == PAUSED and self._sbd_waits(cib):
                 text = f"the watchdog of {target} was paused with its machine, and so had not reset it in time"
                 yield Cause("watchdog-paused", text, failure.settings.quote("sbd", "SBD_WATCHDOG_DEV"))
-            elif not effects and (count := self._memberships_without_quorum(cib, target, end.t_ns)) > 2:
-                text = f"{target} formed {count} memberships without quorum in a row, and SBD did not reset it"
-                yield Cause("sbd-missed-quorum-loss", text)
+            elif not effects and (cause := self._not_reset(cib, target, end.t_ns)):
+                yield cause
             elif not effects and history.power_at(target, end.t_ns) != OFF:
                 waits = self._sbd_waits(cib)
                 watchdog = waits and failure.settings.quote("sbd", "SBD_WATCHDOG_TIMEOUT", "SBD_WATCHDOG_DEV")
@@ -168,13 +167,19 @@ class Fencings:
                     "fencing-unconfirmed", text, listed(waits, watchdog, device) or listed(*cib.devices_for(target))
                 )
 
-    def _memberships_without_quorum(self, cib: Cib, target: str, until_ns: int) -> int:
-        """Return how many ``target`` formed during the failure. It is 0 unless SBD should reset it for that."""
+    def _not_reset(self, cib: Cib, target: str, until_ns: int) -> Cause | None:
+        """Return why diskless SBD, which relies on quorum, did not reset ``target``, if the run shows that."""
         history, sbd = self._failure.history, self._failure.history.topology.fencing.sbd
-        if not sbd or sbd.luns or cib.properties.get("no-quorum-policy") in ("ignore", "freeze"):
-            return 0
-        views = history.of(View, target, Span(self._failure.span.start_ns, until_ns))
-        return len({view.ring for view in views if view.members and not view.quorate})
+        views = history.of(View, during=Span(self._failure.span.start_ns, until_ns))
+        minorities = [view for view in views if view.members and not view.quorate]
+        if not sbd or sbd.luns or not minorities:
+            return None
+        if policy := quoted(cib.properties, "^no-quorum-policy=(?:ignore|freeze)"):
+            text = f"{minorities[0].node} went on without quorum, and SBD did not reset {target} in time"
+            return Cause("quorum-ignored", text, policy)
+        count = len({view.ring for view in minorities if view.node == target})
+        text = f"{target} formed {count} memberships without quorum in a row, and SBD did not reset it"
+        return Cause("sbd-missed-quorum-loss", text) if count > 2 else None
 
     def mutual(self) -> Iterator[Wait]:
         """Yield the time without quorum after two nodes fenced each other."""

@@ -39,7 +39,11 @@ class Monitoring:
                 record = failure.fault_before(outage.start_ns)
                 since_ns = record.begin.t_ns if record else outage.start_ns - SECOND
                 later = sorted((event for event in reactions if event.t_ns >= since_ns), key=lambda event: event.t_ns)
-                span, fault = Span(outage.start_ns, min(first_ns(later), outage.end_ns)), failure.fault_name(record)
+                # No monitor runs on a node without power.
+                stops = (off.span for off in self._history.off(failure.owner_at(outage.start_ns) or ""))
+                stop_ns = min((off.start_ns for off in stops if off.end_ns > outage.start_ns), default=outage.end_ns)
+                span = Span(outage.start_ns, min(first_ns(later), outage.end_ns, stop_ns))
+                fault = failure.fault_name(record)
                 if span.length_ns <= 0:
                     continue
                 noticed = later[0].resource if later else ""
