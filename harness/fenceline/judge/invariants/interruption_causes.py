@@ -73,7 +73,7 @@ class _Account:
             for cause in causes
             if interruption.is_in_place and isinstance(cause, Cause) and cause.record.begin.once
         ]
-        unused = [cause for cause in kills if self._use(cause, interruption)]
+        unused: list[Cause | Split] = [cause for cause in kills if self._use(cause, interruption)]
         if unused := unused or [cause for cause in causes if self._use(cause, interruption)]:
             return unused[0].title
         kind, why_not = _why_not(history, interruption, causes)
