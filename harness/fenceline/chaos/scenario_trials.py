@@ -40,7 +40,7 @@ def run_scenario(test: str, options: Sequence[str], parent: Path) -> Outcome:
             try:
                 pytest.wait()
             finally:
-                signal_child(pytest, signal.SIGINT)
+                signal_child(pytest, signal.SIGTERM)
                 pytest.wait()
     if len(runs := finished()) > 1:
         raise ScheduleError(f"{test} ran {len(runs)} scenarios: name one, as FILE::TEST")
