@@ -168,3 +168,6 @@ late-fencing:
 exempt-then-adverts:
   names: ["for 32.2 s", "advert_int 10"]
   omits: ["no backup"]
+stop-after-handover:
+  names: ["the stop of web-daemon on rs-02 timed out"]
+  omits: ["never fenced"]

@@ -49,7 +49,8 @@ def advice_for(cause: Cause, diagnoses: Sequence[Diagnosis]) -> Advice:
     }
     names = (name if name in known else name.partition(":")[0] for name in cause.name.split("+"))
     entries = [known.get(name, {"is_symptom": True}) for name in names]
-    changes = (tuple(_settings(change, diagnoses[0].failure)) for entry in entries for change in entry.get("try", ()))
+    templates = (change for entry in entries for change in entry.get("try", ()))
+    changes = (tuple(dict.fromkeys(_settings(change, diagnoses[0].failure))) for change in templates)
     return Advice(
         next((entry["purpose"] for entry in entries if "purpose" in entry), ""),
         tuple(dict.fromkeys(filter(None, changes))),

@@ -131,7 +131,9 @@ def _judge_incidents(history: History, tally: Tally, seen: list[Incident], sympt
 
 def _obstacle(history: History, incident: Incident, counted: list[Span]) -> tuple[str, str]:
     """Return endings for the kind and the message. They are empty unless the cluster could not replace a lost owner."""
-    topology, node = history.topology, incident.owner_before
+    # After a first, short outage, the service may have had another owner.
+    longest = max(incident.outages, key=lambda outage: outage.seconds, default=incident)
+    topology, node = history.topology, longest.owner_before or incident.owner_before
     span = Span(incident.start_ns, counted[-1].end_ns if counted else incident.start_ns)
     views = [view for view in history.of(View, during=span) if view.node != node and view.members]
     if topology.fencing.method == "none" or node not in topology.service_nodes or not views:

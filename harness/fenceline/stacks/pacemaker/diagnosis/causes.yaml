@@ -52,7 +52,7 @@ fencing-wait:
 fencing-timed-out:
   try:
   - {fencing.timeout: at least 60s, "*.stonith-timeout": at least 60s, "*.pcmk_*_timeout": at least 60s}
-  - {"fencing.delay*": at most 4s}
+  - {"fencing.delay*": at most 4s, fencing.priority_delay: at most 4s, "*.power_wait": at most 2s}
 fence-device-faulty:
   is_symptom: true
   try:

@@ -40,7 +40,8 @@ class Fencings:
         requests = [begin for begin in failure.decisions("fencing.begin") if begin.action != "on"]
         for request in requests:
             target = request.target
-            earlier = {other.id for other in requests if other.id and other.t_ns < request.t_ns}
+            is_answered = request.id and any(end.id == request.id for end in self._ends)
+            earlier = {other.id for other in requests if is_answered and other.id and other.t_ns < request.t_ns}
             answers = (end for end in self._ends if end.target == target and end.id not in earlier)
             ends = [end for end in answers if end.t_ns >= request.t_ns]
             stops_ns = [off.span.start_ns for off in failure.history.off(str(request.node))]
