@@ -169,7 +169,7 @@ class PacemakerDiagnosis(Diagnosis):
                 yield Cause("self-fencing", f"{victim} reset itself{self.since_fault(t_ns)}{said}", settings)
             for line in failure.logged(rf"Client (?!pacemaker-controld).* wants to fence .*{re.escape(victim)}"):
                 yield Cause("external-fencing", f"the scheduler had not asked for that fencing{cited(line)}")
-            yield from self._fencings.late(victim, before.start_ns)
+            yield from self._fencings.why_fenced_after_boot(victim, before.start_ns)
             return
         decision = next(event for event in decisions if event.why == decisions[-1].why)
         node = str(decision.node)

@@ -130,7 +130,7 @@ class Fencings:
                 return self._failure.fault_name(record)
         return ""
 
-    def late(self, target: str, boot_ns: int) -> Iterator[Cause]:
+    def why_fenced_after_boot(self, target: str, boot_ns: int) -> Iterator[Cause]:
         """Yield what held up the last request to fence ``target`` before ``boot_ns``, which was then carried out."""
         for request in reversed(self._failure.decisions("fencing.begin", Span(0, boot_ns))):
             if request.target == target and request.action != "on":
@@ -157,7 +157,7 @@ class Fencings:
             elif not effects and history.power_at(target, end.t_ns) == PAUSED and self._sbd_waits(cib):
                 text = f"the watchdog of {target} was paused with its machine, and so had not reset it in time"
                 yield Cause("watchdog-paused", text, failure.settings.quote("sbd", "SBD_WATCHDOG_DEV"))
-            elif not effects and (cause := self._not_reset(cib, target, end.t_ns)):
+            elif not effects and (cause := self._why_not_reset(cib, target, end.t_ns)):
                 yield cause
             elif not effects and history.power_at(target, end.t_ns) != OFF:
                 waits = self._sbd_waits(cib)
@@ -168,7 +168,7 @@ class Fencings:
                     "fencing-unconfirmed", text, listed(waits, watchdog, device) or listed(*cib.devices_for(target))
                 )
 
-    def _not_reset(self, cib: Cib, target: str, until_ns: int) -> Cause | None:
+    def _why_not_reset(self, cib: Cib, target: str, until_ns: int) -> Cause | None:
         """Return why diskless SBD, which relies on quorum, did not reset ``target``, if the run shows that."""
         history, sbd = self._failure.history, self._failure.history.topology.fencing.sbd
         views = history.of(View, during=Span(self._failure.span.start_ns, until_ns))
