@@ -19,6 +19,7 @@ from fenceline.chaos.schedule import SCHEDULE_FILE, ScheduleError, load_schedule
 from fenceline.core.errors import ClusterError, FaultError
 from fenceline.core.progress import Progress
 from fenceline.faults.base import FAULTS, OnNode, fault
+from fenceline.faults.claims import OneShot
 from fenceline.judge.check_results import Tally
 from fenceline.judge.evidence import _judge_chaos, _judge_faults
 from fenceline.judge.timeline.history import History
@@ -461,3 +462,11 @@ def test_a_schedule_with_permanent_faults_runs_for_its_full_length(web, tmp_path
 def test_an_action_after_the_end_of_the_schedule_is_reported(context, tickle):
     ScheduleExecutor(context, schedule({"fault": "tickle", "with": {"node": A}, "at": 3}, length=1)).run()
     assert event_data(context, "chaos.skipped")
+
+
+def test_a_kill_without_a_duration_is_not_healed_at_once(context, tickle, monkeypatch):
+    """On keepalived, healing restarts the application, so that the cluster would have nothing to do."""
+    monkeypatch.setitem(FAULTS._items, "tickle", type("Kill", (OneShot, FAULTS["tickle"]), {}))
+    executor = ScheduleExecutor(context, schedule({"fault": "tickle", "with": {"node": A}, "at": 0.1}))
+    executor.run()
+    assert executor.confirmed == 1 and not event_data(context, "fault.healed")

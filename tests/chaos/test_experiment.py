@@ -10,6 +10,7 @@ from fenceline.chaos.schedule import Schedule, topology_of
 from fenceline.cli import main
 from fenceline.model.load import TopologyError
 from fenceline.model.verdict import Verdict
+from fenceline.report.explanation.commands import pytest_options
 
 PASSED, FAILED = Outcome(Verdict.PASS, ""), Outcome(Verdict.FAIL, "")
 
@@ -67,3 +68,23 @@ def test_a_bad_variation_is_refused_before_anything_runs(tmp_path, monkeypatch, 
 )
 def test_a_comparison_claims_only_a_significant_difference(control, variation, conclusion):
     assert conclusion in comparison(control, variation)[-1]
+
+
+def test_a_replay_of_a_scenario_reuses_no_earlier_run(tmp_path, monkeypatch):
+    folders = []
+
+    def run_scenario(test, options, folder):
+        folders.append(folder)
+        return Outcome(Verdict.PASS, "fine", folder=str(folder))
+
+    monkeypatch.chdir(tmp_path)
+    monkeypatch.setattr("fenceline.cli.commands.experiment.run_scenario", run_scenario)
+    monkeypatch.setattr("fenceline.cli.commands.experiment.interrupt_on_termination", lambda: None)
+    for _ in range(2):
+        assert main(["chaos", "replay", "a.feature", "--output", "out"]) == 0
+    assert len(set(folders)) == 2
+
+
+@pytest.mark.xfail(strict=True, reason="`fenceline replay` leaves out --fenceline-set, because run.json is untrusted")
+def test_a_varied_scenario_is_reproduced_with_its_variation():
+    assert "--fenceline-set=stack.token=5s" in pytest_options({"variation": ["stack.token=5s"]}, "bookworm")

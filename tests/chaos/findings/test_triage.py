@@ -169,9 +169,10 @@ def test_the_failure_of_a_step_is_triaged_with_the_whole_scenario(tmp_path, monk
     assert len({tuple(options) for options in calls}) == len(calls) == 9  # 3 seeds each: rate, remedy, placebo
 
 
-def test_a_symptom_is_not_shrunk_to_the_accepted_one_of_another_fault():
+@pytest.mark.parametrize("prefix", ["", "daemon-kill daemon="], ids=["another name", "other parameters"])
+def test_a_symptom_is_not_shrunk_to_the_accepted_one_of_another_fault(prefix):
     def symptom(fault: str) -> Finding:
-        return Finding((DOWN,), "monitor-slow", True, (fault,))
+        return Finding((DOWN,), "monitor-slow", True, (prefix + fault,))
 
     def run(schedule: Schedule) -> Episode:
         findings = tuple(symptom(each.fault) for each in schedule.actions if each.fault != "stun")
@@ -184,7 +185,7 @@ def test_a_symptom_is_not_shrunk_to_the_accepted_one_of_another_fault():
     for _ in range(20):
         trials.add(map(run, trials.wanted_by(triage.study)))
     (case,) = triage.unaccepted(triage.results(trials)[0])
-    assert case.finding.key == "monitor-slow after hang" and case.fault_count == 1
+    assert case.finding.key == f"monitor-slow after {prefix}hang" and case.fault_count == 1
 
 
 def test_broken_runs_do_not_show_that_a_finding_needs_several_faults():

@@ -170,9 +170,9 @@ class Triage:
         siblings = {each.key for episode in case.episodes for each in episode.findings}
 
         def is_wanted(finding: Finding) -> bool:
-            # The suspects of a symptom may be wrong. But another fault may have that symptom for a known reason.
+            # Other faults may replace the suspected ones, unless they make this a finding that is already known.
             is_known = finding.key in siblings or self.baseline.accepts(replace(finding, topology=original.topology))
-            if finding.key != original.key and is_known and finding.fault_names.isdisjoint(original.fault_names):
+            if finding.key != original.key and is_known and set(finding.faults).isdisjoint(original.faults):
                 return False
             # If only the amount of harm is new, a schedule with the accepted amount does not show it.
             same = replace(original, violations=finding.violations)

@@ -5,6 +5,7 @@ from __future__ import annotations
 import argparse
 import contextlib
 import json
+import tempfile
 from pathlib import Path
 
 from fenceline.chaos.experiment import ExperimentPlan, OutOfTime, Trials, comparison, seeded, trial_seed, varied
@@ -113,7 +114,10 @@ def _run_schedules(
 def _run_scenario(
     args: argparse.Namespace, project: Project, settings: list[str], seeds: int, outcomes: list[Outcome]
 ) -> None:
-    folder = chaos.output_folder(project, args.output, "replay")
+    output = chaos.output_folder(project, args.output, "replay")
+    output.mkdir(parents=True, exist_ok=True)
+    # The feature, the topology or a package may have changed since an earlier run in this folder.
+    folder = Path(tempfile.mkdtemp(prefix="runs-", dir=output))
     names = ("driver", "libvirt_uri", "time_scale", "scheduler", "certificates")
     common = [f"--fenceline-{name.replace('_', '-')}={getattr(args, name)}" for name in names if getattr(args, name)]
     variation = [*(f"--fenceline-set={each}" for each in settings), *(f"--fenceline-deb={each}" for each in args.deb)]
