@@ -277,3 +277,15 @@ def test_episode_violates_only_the_expected_invariants(
 ):
     log = build().finish(recovered_at, recovered_at + 60 if violated == {"failback"} else None)
     assert log.failed_checks() == violated
+
+
+@pytest.mark.parametrize(
+    ("restart_at", "fenced_at", "is_violated"), [(17, [24], False), (None, [24], True), (17, [24, 28], True)]
+)
+def test_a_member_that_was_restarted_may_fence_an_absent_node_once_more(restart_at, fenced_at, is_violated):
+    log = make_episode(2).inject(10, "hang", node=B).hangs(10, B).sees(11.2, A).bmc(13, B).cut(13.05, B, "fence")
+    if restart_at:
+        log.inject(restart_at, "component-stop", node=A, healed=restart_at + 3)
+    for t in fenced_at:
+        log.power(t - 1, B, "on").bmc(t, B).cut(t + 0.05, B, "fence")
+    assert ("one fault, one fencing" in log.boots(30, B).finish(70).failed_checks()) is is_violated

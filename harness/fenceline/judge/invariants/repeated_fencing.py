@@ -63,6 +63,8 @@ def _judge_fencing(history: History, tally: Tally, fencing: Fencing, earlier: li
     last = first(other for other in reversed(earlier) if other.node == node)
     if last and fencing.was_off:
         return  # a device may confirm more than once that a node is off
+    if last and causes.was_forgotten(node, Span(last.at_ns, ns)):
+        return  # no member knows of the first fencing, so this is a startup fencing
     if not (targeting or splits or degrading):
         if last and _is_same_quorum_loss(history, fencing, last):
             reason = f"for lack of quorum, which it had not regained since it was fenced at {history.at(last.at_ns)}"

@@ -18,6 +18,7 @@ from fenceline.judge.timeline.fencings import fencing_events
 from fenceline.judge.timeline.history import History, once_per_run
 from fenceline.judge.timeline.intervals import FOREVER, Edge, Span, to_ns
 from fenceline.judge.timeline.views import (
+    current_views,
     is_unknown_to_members,
     returned_ns,
     was_loss_detected,
@@ -176,12 +177,22 @@ class Causes:
                 has_rejoined = any(node in view.members for view in history.of(View, wish.node, since))
                 if not (has_rejoined or fencing_events(history, node, since)):
                     return True
+        return self._is_unknown_to_members(node, ns)
+
+    def was_forgotten(self, node: str, since: Span) -> bool:
+        """Return whether faults that began in ``since`` restarted all quorate members, which have not seen ``node``."""
+        impacts = [cause.impact for cause in self.faults if cause.span.start_ns in since]
+        restarted = {member for each in impacts for member in each.lost | each.left | each.without_resource_manager}
+        quorate = {member for member, view in current_views(self._history, since.end_ns).items() if view.quorate}
+        return quorate - {node} <= restarted and self._is_unknown_to_members(node, since.end_ns)
+
+    def _is_unknown_to_members(self, node: str, ns: int) -> bool:
         restarted_ns = {
             member: min(cause.record.span.end_ns, ns)
             for cause in self.during(Span(end_ns=ns))
             for member in cause.impact.without_resource_manager
         }
-        return is_unknown_to_members(history, node, ns, restarted_ns)
+        return is_unknown_to_members(self._history, node, ns, restarted_ns)
 
     def _connection_blocking_faults(self, node: str, ns: int) -> list[Cause]:
         """Return the faults that keep all survivors from taking the connection to ``node`` from a member just lost.
