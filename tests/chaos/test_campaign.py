@@ -346,6 +346,14 @@ def test_topologies_get_equal_time_and_not_equal_episodes():
     assert Counter(started.values()) == {"slow": 10, "fast": 100}
 
 
+def test_every_second_episode_is_a_basic_scenario_that_a_profile_allows(tmp_path):
+    campaign = ScriptedCampaign(tmp_path / "night")
+    campaign.run()
+    schedules = [parse_yaml(episode.schedule) for episode in campaign.store.episodes()]
+    assert [schedule["profile"] for schedule in schedules] == ["power", "basic", "power", "basic", "power", "power"]
+    assert [[each["fault"] for each in schedules[n]["actions"]] for n in (1, 3)] == [["power-off"], ["service-kill"]]
+
+
 def test_a_resumed_campaign_repeats_no_schedule_and_keeps_its_turns(tmp_path):
     plan = PLAN.model_copy(update={"topologies": ("web-iscsi", "ledger-drbd"), "block": 2})
     first = ScriptedCampaign(tmp_path / "night", plan=plan)

@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import contextlib
 import math
+from collections import ChainMap
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field
 from datetime import UTC, datetime
@@ -16,7 +17,7 @@ from typing import cast
 
 from fenceline.chaos.campaign_store import EPISODES, CampaignStore
 from fenceline.chaos.disk_limit import enforce_limit, trim
-from fenceline.chaos.generation.generator import ScheduleGenerator
+from fenceline.chaos.generation.generator import ScheduleGenerator, as_basic_scenario
 from fenceline.chaos.outcome import Outcome, checked_outcome
 from fenceline.chaos.plan import CampaignPlan, Plan
 from fenceline.chaos.schedule import Schedule, dump_schedule, parse_schedule
@@ -220,7 +221,13 @@ class Campaign:
         profile, seed = plan.episode_settings(topology, index)
         _, boot_seed = plan.episode_settings(topology, index - index % plan.block)
         self._topologies[number] = topology
-        return self.generator_for(topology, profile).episode(seed, boot_seed, plan.length, plan.driver)
+        schedule = self.generator_for(topology, profile).episode(seed, boot_seed, plan.length, plan.driver)
+        # Among some hundred faults, a night's random choice would often miss the one that shows a lost defence.
+        generators = [self.generator_for(topology, name) for name, weight in plan.profiles.items() if weight > 0]
+        basic = ChainMap(*(generator.basic_scenarios for generator in generators))
+        if index % 2 and index // 2 < len(basic):
+            return as_basic_scenario(schedule, basic[sorted(basic)[index // 2]])
+        return schedule
 
     def _needs_full_folder(self, number: int) -> bool:
         """Return whether the episode's run folder must stay complete even if it passed."""

@@ -69,7 +69,7 @@ def test_a_finding_gets_a_minimal_scenario_a_rate_and_a_remedy():
     assert [action.fault for action in finding.case.schedule.actions] == ["reboot"]
     assert "Scenario: reboot" in finding.details["minimal scenario"] and finding.details["rate"].startswith("3 of 3")
     assert finding.details["remedy"] == "- stack.token: 1s\n+ stack.token: 5s"
-    assert "0 of 3 runs fail, and 3 of 3 with a placebo; the 3 basic scenarios pass" in finding.details["triage"]
+    assert "0 of 3 runs fail, and 3 of 3 with a placebo; 7 of the 7 basic scenarios pass" in finding.details["triage"]
 
 
 @pytest.mark.parametrize(
@@ -88,6 +88,17 @@ def test_a_finding_gets_a_minimal_scenario_a_rate_and_a_remedy():
 def test_a_change_is_no_remedy(rule, note):
     (finding,) = night(rule).findings
     assert not finding.case.remedy and note in finding.details["triage"]
+
+
+@pytest.mark.parametrize(("before", "is_remedy"), [("no-monitor", True), ("monitor-slow", False), (None, False)])
+def test_a_basic_scenario_counts_against_a_remedy_unless_it_failed_alike_before(before, is_remedy):
+    def rule(schedule: Schedule) -> Finding | None:
+        cause = "no-monitor" if is_varied(schedule) else before
+        is_hung = cause and schedule.actions[0].fault == "service-hang"
+        return replace(FINDING, cause=cause) if is_hung else needs("reboot")(schedule)
+
+    (finding,) = night(rule).findings
+    assert bool(finding.case.remedy) is is_remedy is ("6 of the 7 basic" in finding.details["triage"])
 
 
 def test_a_remedy_for_an_intermittent_failure_needs_more_seeds():
@@ -162,7 +173,7 @@ def test_the_failure_of_a_step_is_triaged_with_the_whole_scenario(tmp_path, monk
     trials = scenario_trials.ScenarioTrials("a.feature::test_a", SCHEDULE, ["--fenceline-seed=0"], tmp_path, 600)
     triage = Triage([Episode(0, dump_schedule(SCHEDULE), "", failed, 1.0)], NO_BASELINE, shrinks=False)
     basics = trials.wanted_by(triage.study)
-    assert [len(schedule.actions) for schedule in basics] == [1, 1, 1]
+    assert [len(schedule.actions) for schedule in basics] == [1] * 7
     trials.add(Episode(0, dump_schedule(schedule), "", Outcome(Verdict.PASS, "fine"), 1.0) for schedule in basics)
     (case,), _ = triage.results(trials)
     assert case.remedy and case.is_reliable and case.schedule == SCHEDULE

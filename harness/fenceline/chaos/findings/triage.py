@@ -17,7 +17,7 @@ from fenceline.chaos.experiment import OutOfTime, Rate, Trials, rate_of, seeded,
 from fenceline.chaos.feature_writer import FailingSchedule, feature_text
 from fenceline.chaos.findings.baseline import Baseline
 from fenceline.chaos.findings.finding import Finding, longest
-from fenceline.chaos.generation.generator import ScheduleGenerator
+from fenceline.chaos.generation.generator import ScheduleGenerator, as_basic_scenario
 from fenceline.chaos.history import KnownFinding
 from fenceline.chaos.outcome import Outcome
 from fenceline.chaos.profile import load_profile
@@ -40,7 +40,6 @@ _MORE_SEEDS = 8
 _MAX_CHANGES = 3
 #: The placebo lengthens each boot by this much. That shifts all timers, as any change does, and cures nothing.
 _PLACEBO_S = 0.1
-_BASIC_LENGTH_S = 30.0
 
 
 @dataclass
@@ -265,19 +264,21 @@ class Triage:
         else:
             return False, f"{evidence}, which may be chance"
         basics = self._basic_schedules(remedy)
-        for schedule, outcome in zip(basics, trials.outcomes(basics), strict=True):
-            if is_bad(outcome):
-                fault = schedule.actions[0].fault
-                return False, f"{evidence}, but {fault} alone is then {outcome.verdict}: {outcome.reason}"
-        return True, f"{evidence}; the {len(basics)} basic scenarios pass"
+        failed = [pair for pair in zip(basics, trials.outcomes(basics), strict=True) if is_bad(pair[1])]
+        unchanged = [schedule.model_copy(update={"changes": case.schedule.changes}) for schedule, _ in failed]
+        for (schedule, outcome), before in zip(failed, trials.outcomes(unchanged), strict=True):
+            if case.recurs_in(outcome) or not _is_no_worse(outcome, before):
+                faults = " and ".join(action.fault for action in schedule.actions)
+                return False, f"{evidence}, but {faults} alone is then {outcome.verdict}: {outcome.reason}"
+        rest = ", and the rest end as they do without it" if failed else ""
+        return True, f"{evidence}; {len(basics) - len(failed)} of the {len(basics)} basic scenarios pass{rest}"
 
     def _basic_schedules(self, remedy: Schedule) -> list[Schedule]:
-        profile = load_profile("everything").model_copy(update={"mode": "survivable"})
-        generator = ScheduleGenerator(topology_of(remedy, self.project_folders), profile, remedy.service)
+        topology = topology_of(remedy, self.project_folders)
+        generator = ScheduleGenerator(topology, load_profile("everything"), remedy.service)
         # Cases with the same remedy share these runs.
-        shared = remedy.model_dump(include={"topology", "service", "changes", "driver", "probe_interval"})
-        base = Schedule(**shared, length=_BASIC_LENGTH_S)
-        return [base.with_actions([action]) for action in generator.basic_actions()]
+        base = Schedule(**remedy.model_dump(include={"topology", "service", "changes", "driver", "probe_interval"}))
+        return [as_basic_scenario(base, actions) for actions in generator.basic_scenarios.values()]
 
     def _diff(self, before: Schedule, after: Schedule) -> Iterator[str]:
         old, new = (
@@ -306,6 +307,15 @@ def confirm(cases: Iterable[Case], driver: str, seeds: int, trials: Trials) -> N
         with contextlib.suppress(OutOfTime):
             rate = rate_of(trials.repeated(case.schedule.model_copy(update={"driver": driver}), seeds), case.recurs_in)
             case.notes.append(f"on {driver} it recurs in {rate.failures} of {rate.runs} runs")
+
+
+def _is_no_worse(outcome: Outcome, before: Outcome) -> bool:
+    """Return whether ``outcome`` has the verdict of ``before``, and no other cause or kind of harm."""
+
+    def harms(run: Outcome) -> set[tuple[str, str, str]]:
+        return {(each.cause, harm.invariant, harm.kind) for each in run.all_findings for harm in each.violations}
+
+    return outcome.verdict is before.verdict and not outcome.is_broken and harms(outcome) <= harms(before)
 
 
 def _all_pass(outcomes: Iterable[Outcome]) -> bool:

@@ -46,12 +46,20 @@ _MAX_FIRST_S = 2.0
 _SCALE_FACTORS = (0.5, 1.0, 1.0, 2.0)
 #: Among the faults of a topology's limits, this stands for any that keep running members from hearing each other.
 _SPLIT = "split"
-#: The faults of the basic scenarios, each with a sample of its parameters.
+#: The basic scenarios, one for each defence of a cluster. Each maps its faults to a sample of their parameters.
 _BASIC = (
-    ("power-off", "node={active}"),
-    ("network-cut", "node={active} networks={heartbeat-nets}"),
-    ("service-kill", "node={active} service={service}"),
+    {"power-off": "node={active}"},
+    {"network-cut": "node={active} networks={heartbeat-nets}"},
+    {"service-kill": "node={active} service={service}"},
+    {"service-hang": "node={active} service={service}"},
+    {"network-cut": "node={active} networks={service-nets}"},
+    {"power-off": "node={real-server}"},
+    {"drbd-link-cut": "resource={drbd}", "power-off": "node={active}"},
+    {"target-stop": ""},
+    {"network-cut": "node={active} networks={storage-nets}"},
 )
+#: The time between the faults of a basic scenario, and how long one lasts that stops the service on all nodes.
+_BASIC_STEP_S = 30.0
 
 
 class ScheduleGenerator:
@@ -135,15 +143,26 @@ class ScheduleGenerator:
             actions=tuple(_without_idle_start(actions)),
         )
 
-    def basic_actions(self) -> list[Action]:
-        """Return the faults of the topology's basic scenarios: those of ``_BASIC`` that it is built to survive."""
+    @cached_property
+    def basic_scenarios(self) -> dict[int, tuple[Action, ...]]:
+        """The actions of those basic scenarios that the topology and the profile allow, by their number."""
+        scenarios: dict[int, tuple[Action, ...]] = {}
         order = self.topology.preferred_nodes(self.service)
-        faults = filter(None, (self._sample_fault(name, sample, order) for name, sample in _BASIC))
-        actions = (
-            Action.model_validate({"fault": fault.name, "with": self._parameters(fault), "at": _MAX_FIRST_S})
-            for fault in faults
+        for number, samples in enumerate(_BASIC):
+            faults = [name in self.names and self._sample_fault(name, text, order) for name, text in samples.items()]
+            if all(faults):
+                actions = tuple(self._basic_action(fault, step) for step, fault in enumerate(faults))
+                *earlier, last = (self.footprint(action, math.inf) for action in actions)
+                if self._is_compatible(last, earlier) and actions not in scenarios.values():
+                    scenarios[number] = actions
+        return scenarios
+
+    def _basic_action(self, fault: Any, step: int) -> Action:
+        parameters = self._retargeted_to_active_node(self._parameters(fault), type(fault))
+        lasts_s = _BASIC_STEP_S if fault.impact(self.topology).stopped else None
+        return Action.model_validate(
+            {"fault": fault.name, "with": parameters, "at": _MAX_FIRST_S + step * _BASIC_STEP_S, "for": lasts_s}
         )
-        return [action for action in actions if self._is_compatible(self.footprint(action, _MAX_FIRST_S + 1), ())]
 
     # Choosing actions.
 
@@ -346,6 +365,11 @@ class ScheduleGenerator:
                 )
             return all(other.is_admin for other in overlapping)
         return True
+
+
+def as_basic_scenario(schedule: Schedule, actions: Sequence[Action]) -> Schedule:
+    """Return ``schedule`` with the ``actions`` of a basic scenario in place of its own."""
+    return schedule.model_copy(update={"actions": tuple(actions), "profile": "basic", "length": 2 * _BASIC_STEP_S})
 
 
 def _without_idle_start(actions: Sequence[Action]) -> list[Action]:
