@@ -8,9 +8,10 @@ from fenceline.chaos.experiment import comparison, varied
 from fenceline.chaos.outcome import Outcome
 from fenceline.chaos.schedule import Schedule, topology_of
 from fenceline.cli import main
+from fenceline.core.trust import ALLOW_EXECUTABLE
 from fenceline.model.load import TopologyError
 from fenceline.model.verdict import Verdict
-from fenceline.report.explanation.commands import pytest_options
+from fenceline.replay.saved_run import NotReplayableError, SavedRun, variation_options
 
 PASSED, FAILED = Outcome(Verdict.PASS, ""), Outcome(Verdict.FAIL, "")
 
@@ -85,6 +86,9 @@ def test_a_replay_of_a_scenario_reuses_no_earlier_run(tmp_path, monkeypatch):
     assert len(set(folders)) == 2
 
 
-@pytest.mark.xfail(strict=True, reason="`fenceline replay` leaves out --fenceline-set, because run.json is untrusted")
-def test_a_varied_scenario_is_reproduced_with_its_variation():
-    assert "--fenceline-set=stack.token=5s" in pytest_options({"variation": ["stack.token=5s"]}, "bookworm")
+def test_a_varied_scenario_is_replayed_with_its_variation_if_that_is_trusted(tmp_path, monkeypatch):
+    saved = SavedRun(tmp_path, {"variation": ["stack.token=5s"]}, ())
+    with pytest.raises(NotReplayableError, match="--allow-executable"):
+        variation_options(saved)
+    monkeypatch.setenv(ALLOW_EXECUTABLE.variable, "1")
+    assert variation_options(saved) == ["--fenceline-set=stack.token=5s"]

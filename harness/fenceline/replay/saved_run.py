@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import os
 import re
+import shlex
 from collections.abc import Callable
 from dataclasses import dataclass
 from pathlib import Path
@@ -224,6 +225,21 @@ def trusted_test(origin: str, project: Project, folder: Path) -> str:
     return f"{path}::{test}"
 
 
+def variation_options(saved: SavedRun) -> list[str]:
+    """Return the ``--fenceline-set`` options of a scenario's run.
+
+    Raises:
+        NotReplayableError: If they are not trusted. A setting may name a command to run.
+    """
+    options = [f"--fenceline-set={setting}" for setting in saved.facts.get("variation", ())]
+    if options and not ALLOW_EXECUTABLE.is_given:
+        raise NotReplayableError(
+            f"{saved.folder / 'run.json'}: variation: the run changed its topology with {shlex.join(options)}: if you "
+            f"trust that, give --{ALLOW_EXECUTABLE.name}"
+        )
+    return options
+
+
 def _run_scenario(saved: SavedRun, project: Project, scratch: Path, watch: Callable[[Any], None]) -> None:
     import pytest
 
@@ -261,6 +277,7 @@ def _run_scenario(saved: SavedRun, project: Project, scratch: Path, watch: Calla
             "-p",
             "no:cacheprovider",
             *pytest_options(saved.facts, release),
+            *variation_options(saved),
             f"--fenceline-runs-dir={scratch}",
             f"--fenceline-history={scratch}/history.sqlite",
         ],
