@@ -21,8 +21,11 @@ stack:
   # Over a link of their own, the loss of that one link would give the address two owners, or none.
   adverts_on: service
   extra:
-    # The first gratuitous ARPs may be lost while the switch starts, so repeat them a second later.
-    global_defs: {vrrp_garp_master_delay: 1}
+    global_defs:
+      # The first gratuitous ARPs may be lost while the switch starts, so repeat them a second later.
+      vrrp_garp_master_delay: 1
+      # Unicast advertisements reach a peer that has just booted only after the next ARP request, up to a second later.
+      vrrp_startup_delay: 2
 
 fencing: {method: none}
 
