@@ -5,7 +5,7 @@ from __future__ import annotations
 import math
 from typing import TYPE_CHECKING
 
-from fenceline.model.event import PoweredOn, is_event
+from fenceline.model.event import PoweredOff, PoweredOn, is_event
 
 if TYPE_CHECKING:
     from fenceline.faults.cluster_handle import ClusterHandle
@@ -33,6 +33,13 @@ def wait_until_booted(cluster: ClusterHandle, node: str, extra_s: float = 0.0) -
     session.wait(extra_s + cluster.boot_deadline)
     if has_rebooted_during(cluster, node):
         session.run(AWAIT_SETUP, within=cluster.boot_deadline, check=False)
+
+
+def has_kernel(cluster: ClusterHandle, node: str) -> bool:
+    """Return whether ``node`` is running and past its firmware, so that it can help to confirm a fault."""
+    changes = (each for each in reversed(cluster.log.events()) if isinstance(each, PoweredOn | PoweredOff))
+    last = next((change for change in changes if change.node == node), None)
+    return cluster.is_running(node) and not isinstance(last, PoweredOff)
 
 
 def is_up_after_boot(cluster: ClusterHandle, node: str) -> bool:

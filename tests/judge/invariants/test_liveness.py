@@ -899,6 +899,22 @@ def test_a_node_that_is_off_cannot_take_over_even_if_its_fault_was_not_confirmed
     assert outage(log, 22.2, node=A).check("failover budget").verdict is verdict
 
 
+@pytest.mark.parametrize(("healed", "verdict"), [(21, Verdict.UNKNOWN), (8, FAIL)])
+def test_a_fault_that_was_not_confirmed_leaves_only_its_own_time_undecided(healed, verdict):
+    log = base().fault(3, "ban", B, confirmed=False, healed=healed, impact=Impact(ineligible=frozenset({B})))
+    log.fault(5, "service-hang", A, id=2, healed=22, impact=Impact(ineligible_for=frozenset({("web", A)})))
+    assert outage(log, 22.2, node=A).check("failover budget").verdict is verdict
+
+
+@pytest.mark.parametrize(("topology_name", "is_required"), [("lvs-keepalived", False), ("web-iscsi", True)])
+def test_a_move_with_keepalived_leaves_only_its_target(topology_name, is_required):
+    cluster = load_topology(topology_name)
+    target = cluster.cluster_nodes[1]
+    move = make_fault("move", service="web", node=target).impact(cluster)
+    assert exemption_reason(cluster, "web", move) is None
+    assert (exemption_reason(cluster, "web", move | Impact(lost=frozenset({target}))) is None) is is_required
+
+
 @pytest.mark.parametrize("name", ["service-hang", "service-kill"])
 def test_keepalived_needs_the_standby_while_its_application_is_dead(name):
     directors = load_topology("haproxy-keepalived")

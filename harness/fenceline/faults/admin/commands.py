@@ -80,7 +80,10 @@ class Move:
         return (self.node,)
 
     def impact(self, topology: Topology) -> Impact:
-        return Impact(disturbed=frozenset({self.service}))
+        # A stack without constraints can only take all other nodes out of service.
+        others = set(topology.cluster_nodes) - {self.node} if topology.stack.moves_addresses_only else set()
+        barred = frozenset((self.service, node) for node in others)
+        return Impact(disturbed=frozenset({self.service}), ineligible_for=barred)
 
     def claims(self, topology: Topology) -> frozenset[Claim]:
         # A second move replaces the first. Healing the last one removes the constraint.

@@ -13,7 +13,7 @@ from typing import TYPE_CHECKING, Annotated, Any, ClassVar
 
 from fenceline.core.errors import FaultError
 from fenceline.faults.base import fault
-from fenceline.faults.boot import is_up_after_boot
+from fenceline.faults.boot import has_kernel, is_up_after_boot
 from fenceline.faults.network.sampling_error import SIGMAS, min_sample_size, tolerance_percent
 from fenceline.faults.network.traffic import NodeTraffic
 from fenceline.faults.parameters import Number, Percent, Seconds
@@ -66,7 +66,7 @@ class _Netem(NodeTraffic):
     def _peer(self, cluster: ClusterHandle) -> str:
         topology = cluster.topology
         for name in topology.nodes:
-            if name != self.node and self.network in topology.networks_of(name) and cluster.is_running(name):
+            if name != self.node and self.network in topology.networks_of(name) and has_kernel(cluster, name):
                 return name
         raise FaultError(f"not confirmed: no other machine is running on {self.network} to ping")
 

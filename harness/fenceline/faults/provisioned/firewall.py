@@ -7,6 +7,7 @@ from dataclasses import dataclass
 from typing import Any, cast
 
 from fenceline.core.errors import FaultError
+from fenceline.faults.boot import has_kernel
 from fenceline.faults.cluster_handle import ClusterHandle
 from fenceline.faults.network.firewall import peers_in
 from fenceline.faults.node import GuestFault
@@ -81,7 +82,7 @@ class BlockedPeers(_GuestRules):
                 (
                     other
                     for other in peers_in(cluster.topology, network, self.node, self.peers)
-                    if cluster.is_running(other)
+                    if has_kernel(cluster, other)
                 ),
                 None,
             )
@@ -125,7 +126,7 @@ class BlockedPort(_GuestRules):
             (
                 node
                 for node in topology.nodes
-                if node != self.node and network in topology.networks_of(node) and cluster.is_running(node)
+                if node != self.node and network in topology.networks_of(node) and has_kernel(cluster, node)
             ),
             None,
         )

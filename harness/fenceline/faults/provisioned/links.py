@@ -9,6 +9,7 @@ from typing import Any
 
 from fenceline.core.errors import FaultError, FencelineError
 from fenceline.core.wait import Deadline
+from fenceline.faults.boot import has_kernel
 from fenceline.faults.cluster_handle import ClusterHandle
 from fenceline.faults.network.sampling_error import tolerance_percent
 from fenceline.faults.provisioned.packets import SwitchRules
@@ -54,7 +55,7 @@ class LostLinks(SwitchRules):
         For a machine that is off, only the existence of the rule can be checked. The result lists it under "silent".
         """
         all_links = self._links_by_network(cluster)
-        off = sorted({node for _, *nodes in all_links for node in nodes if not cluster.is_running(node)})
+        off = sorted({node for _, *nodes in all_links for node in nodes if not has_kernel(cluster, node)})
         if off and not self._has_rules(cluster):
             raise FaultError("not confirmed: the rule that drops the frames is not there")
         links = [

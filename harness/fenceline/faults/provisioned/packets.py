@@ -8,6 +8,7 @@ from typing import Any, ClassVar
 
 from fenceline.core.errors import FaultError, FencelineError, MachineError, Timeout
 from fenceline.core.wait import poll_until
+from fenceline.faults.boot import has_kernel
 from fenceline.faults.cluster_handle import ClusterHandle
 from fenceline.faults.network.bridge_rule import BridgeRule
 from fenceline.faults.network.sampling_error import min_sample_size, tolerance_percent
@@ -24,7 +25,7 @@ _ARP_TIMEOUT_S = 0.5
 
 def running_in(cluster: ClusterHandle, network: str) -> list[str]:
     """Return the running machines that are connected to a network."""
-    return [node for node in cluster.topology.nodes_in(network) if cluster.is_running(node)]
+    return [node for node in cluster.topology.nodes_in(network) if has_kernel(cluster, node)]
 
 
 @dataclass(frozen=True)

@@ -89,6 +89,19 @@ def cannot_run(history: History, service: str, span: Span) -> Iterator[Exemption
     return (use for now in situations(history, span) for use in obstacle_in(history, service, now, True))
 
 
+def unconfirmed_obstacles(history: History, service: str, span: Span) -> IntervalSet:
+    """Return when ``service`` could not run within ``span`` if, and only if, the unconfirmed faults took effect.
+
+    Another fault may have defeated the observation, as when the pinged node is fenced.
+    """
+
+    def obstructed(confirmed_only: bool) -> IntervalSet:
+        each = situations(history, span, confirmed_only)
+        return IntervalSet(situation.span for situation in each if obstacle_in(history, service, situation, False))
+
+    return obstructed(False) - obstructed(True) if history.has("fault.unconfirmed") else IntervalSet()
+
+
 def _with_faults(text: str, situation: Situation) -> str:
     faults = ", ".join(record.title for record in situation.predicted.faults)
     return f"{text} (active faults: {faults})" if faults else text

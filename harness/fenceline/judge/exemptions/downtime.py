@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from dataclasses import dataclass
 
-from fenceline.judge.exemptions.availability import outage_exemptions
+from fenceline.judge.exemptions.availability import outage_exemptions, unconfirmed_obstacles
 from fenceline.judge.exemptions.registry import exempt_times
 from fenceline.judge.exemptions.scenario import split_expected
 from fenceline.judge.exemptions.slowdowns import slowdowns
@@ -60,7 +60,9 @@ def counted_downtime(
         uses += own
         spans += [part.scaled(outage.failed_share) for part in counted]
         error_s += outage.plus_minus if counted else 0.0
-        undecided = counted & (part for slowdown in slowed for part in slowdown.undecided)
+        unconfirmed = counted & unconfirmed_obstacles(history, outage.service, span)
+        undecided = counted & [*unconfirmed, *(part for slowdown in slowed for part in slowdown.undecided)]
+        faults |= {"a fault that could not be confirmed"} if unconfirmed else set()
         undecided_s += undecided.seconds * outage.failed_share
         faults |= {slowdown.title for slowdown in slowed if slowdown.undecided & counted}
         # A slow operation ends by itself, so the outage must be watched until it has.

@@ -35,9 +35,9 @@ class Situation:
     quorate: tuple[Partition, ...]
 
 
-def situations(history: History, span: Span) -> Iterator[Situation]:
-    """Yield the situations during ``span``. A fault whose effect could not be confirmed does not count."""
-    for impairment in impairments(history, span, confirmed_only=True):
+def situations(history: History, span: Span, confirmed_only: bool = True) -> Iterator[Situation]:
+    """Yield the situations during ``span``. See ``impairments`` for ``confirmed_only``."""
+    for impairment in impairments(history, span, confirmed_only=confirmed_only):
         within = impairment.span
         changes = {event.t_ns for cls in (View, Power) for event in history.of(cls, during=within)}
         changes |= {wish.start_ns for node in impairment.impact.victims for wish in _unclean_times(history, node)}

@@ -137,10 +137,11 @@ class KeepalivedStack(SessionStack):
 
         The current master announces that in an advert, so the target takes over at once.
         """
+        # An earlier move may have put the target into FAULT. If it does not answer, the master stays as it is.
+        self._set_weight(target, service, 0)
         for node in self.topology.cluster_nodes:
-            if self._is_reachable(node):
-                # An earlier move may have put the target into FAULT.
-                self._set_weight(node, service, 0 if node == target else config.FAULT_WEIGHT)
+            if node != target and self._is_reachable(node):
+                self._set_weight(node, service, config.FAULT_WEIGHT)
         self._moved[service] = target
 
     def _set_weight(self, node: str, service: str, weight: int) -> None:
