@@ -89,7 +89,6 @@ forwarding-off:
   xfail: "the nodes' sysctls are not saved, so the opening names only the symptom"
 stopped-third-node:
   names: ["node3"]
-  xfail: "the opening does not name the member whose vote was missing"
 outdated-replica:
   names: ["replication link"]
   xfail: "the opening names DRBD's constraint, but not that it protects against stale data"

@@ -12,11 +12,12 @@ from fenceline.chaos.findings.finding import Finding, Violation, longest
 from fenceline.chaos.states import StateTracker
 from fenceline.core.clock import SECOND
 from fenceline.core.terminal import one_line, printable
+from fenceline.judge.registry import INVARIANTS
 from fenceline.judge.timeline.fault_records import FaultRecord, fault_records
 from fenceline.judge.timeline.intervals import Span
 from fenceline.model.event import Event
 from fenceline.model.topology import Topology
-from fenceline.model.verdict import CheckResult, Problem, Verdict
+from fenceline.model.verdict import CheckResult, Harm, Problem, Verdict
 from fenceline.report.explanation.advice import advice_for
 from fenceline.report.explanation.failure import failure_at, problems_of
 from fenceline.report.explanation.opening import diagnose, diagnoses_of
@@ -25,6 +26,8 @@ from fenceline.report.tables import violations
 
 #: A fault counts as just healed for this long.
 _JUST_HEALED_NS = 5 * SECOND
+#: An outage counts from the sending of its first failed request, up to this long before its cause is seen.
+_OUTAGE_LEAD_NS = 2 * SECOND
 #: The cause of an incident that the run does not explain.
 _UNEXPLAINED = "unexplained"
 
@@ -72,7 +75,7 @@ def _follows_from(run: RunRecord, violated: _Violated, incident: Sequence[_Viola
 
 def _finding(run: RunRecord, incident: list[_Violated], worst_first: list[CheckResult]) -> Finding:
     """Explain the first violation of safety, or else the first of all. The others are its consequences."""
-    root = min(incident, key=lambda each: not each.violation.is_safety)
+    root = min(incident, key=lambda each: (not each.violation.is_safety, _origin_ns(each)))
     worst = min(incident, key=lambda each: worst_first.index(each.result))
     harm = [each.problem.message.rstrip(".") + "." for each in (worst if worst.violation.is_safety else root, root)]
     failure = failure_at(run, root.result, root.problem)
@@ -88,6 +91,13 @@ def _finding(run: RunRecord, incident: list[_Violated], worst_first: list[CheckR
         tuple(map(one_line, (*dict.fromkeys(harm), *sentences))),
         tuple(tuple(map(one_line, change)) for change in advice.changes) if advice else (),
     )
+
+
+def _origin_ns(violated: _Violated) -> int:
+    """Return a time by which a needless fencing or move sorts before the outage that it caused."""
+    check = violated.result.check
+    is_interruption = check in INVARIANTS and INVARIANTS[check].harm is Harm.INTERRUPTION
+    return violated.problem.start_ns - is_interruption * _OUTAGE_LEAD_NS
 
 
 def _suspects(run: RunRecord, violated: _Violated) -> list[FaultRecord]:

@@ -105,6 +105,9 @@ class Diagnosis:
             senders = {sender for _, sender, _ in record.impact.dead_links}
             paused = {event.node for event in self.history.of(Paused, during=record.span)} & {*record.begin.targets}
             silent = (record.impact.lost | paused | senders).intersection(self.topology.service_nodes)
+            running = self.running_nodes(record.begin.t_ns - 1)  # a node that boots later has no loss to detect
+            if set(running) <= record.impact.lost:
+                continue
             seen = sorted((t_ns, node) for t_ns, node in losses if t_ns >= record.begin.t_ns and node in silent)
             if seen and seen[0][0] > outage.start_ns:
                 return seen[0][1], Span(record.begin.t_ns, seen[0][0])

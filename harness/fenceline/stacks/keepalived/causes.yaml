@@ -8,6 +8,7 @@ advertisements-missed:
   try:
   - {stack.adverts_on: service}
   - {stack.advert_interval: at least 1s}
+  - {stack.extra.global_defs.vrrp_startup_delay: 2}
 real-server-detection:
   purpose: Intervals and retries keep one slow reply from removing a healthy server.
   try:

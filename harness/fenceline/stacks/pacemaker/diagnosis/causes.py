@@ -4,17 +4,19 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterator
-from itertools import pairwise
+from itertools import combinations, pairwise
 
 from fenceline.core.clock import SECOND
 from fenceline.judge.timeline.fencings import fencing_events
 from fenceline.judge.timeline.history import first, times_of
+from fenceline.judge.timeline.impairment import impact_at
 from fenceline.judge.timeline.intervals import FOREVER, Span
 from fenceline.judge.timeline.node_states import OFF, QUORUM
 from fenceline.judge.timeline.resources import describe_start, ownership_keys
 from fenceline.model.booleans import PACEMAKER
 from fenceline.model.event import PoweredOff, View
 from fenceline.model.node_logs import LIVE
+from fenceline.model.survivability import connected_partitions
 from fenceline.report.explanation.diagnosis import Cause, Diagnosis, Wait, listed
 from fenceline.report.explanation.failure import Failure, cited
 from fenceline.report.explanation.observed_causes import UNFLUSHED, unflushed
@@ -96,7 +98,9 @@ class PacemakerDiagnosis(Diagnosis):
                 said, settings = self._without_device_vote(nodes[0], settings)
             elif len(self.topology.cluster_nodes) == 2 and failure.settings.get("corosync.conf", "provider"):
                 settings = settings or "`two_node`, which corosync.conf does not set"
-            yield Wait(span, Cause(name, f"{' and '.join(nodes)} had no quorum{said}", settings), is_obstacle=True)
+            absent = " and ".join(node for node in self.topology.cluster_nodes if node not in nodes)
+            text = f"{absent and f'without {absent}, '}{' and '.join(nodes)} had no quorum{said}"
+            yield Wait(span, Cause(name, text, settings), is_obstacle=True)
 
     def _without_device_vote(self, node: str, quorum_settings: str) -> tuple[str, str]:
         """Return a clause on the quorum device's missing vote, and what to look at."""
@@ -295,6 +299,11 @@ class PacemakerDiagnosis(Diagnosis):
 
     def why_not_recovered(self) -> Iterator[Cause]:
         failure = self.failure
+        sides = connected_partitions(self.topology, impact_at(self.history, failure.start_ns))
+        bridge = first(node for one, other in combinations(sides, 2) for node in sorted(one & other))
+        if bridge and failure.problem.kind == "keeps-changing":
+            text = f"Corosync found no stable membership, because {bridge} heard members that did not hear each other"
+            yield Cause("partial-partition", text)
         for line in failure.logged("We were allegedly just fenced"):
             text = f"{line.node} rejoined before its fencing was confirmed, then learned of it and stopped Pacemaker"
             delay = failure.settings.quote("sbd", "SBD_DELAY_START") if self.topology.fencing.sbd else ""

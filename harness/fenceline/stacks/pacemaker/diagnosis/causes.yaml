@@ -15,11 +15,17 @@ wait-for-all:
   purpose: It keeps a node that boots alone from fencing the healthy ones.
   try:
   - {stack.quorum.wait_for_all: false}
+no-quorum:
+  is_symptom: true
+  purpose: Quorum keeps both sides of a split from running the service.
+  try:
+  - {stack.quorum.policy: two_node}
 quorum-ignored:
   try:
   - {stack.quorum.without_quorum: stop, "*.no-quorum-policy": stop}
 configurations-differ: {}
 keys-differ: {}
+partial-partition: {}
 
 # -- fencing --
 no-fencing:
@@ -173,7 +179,7 @@ stickiness-too-low:
   is_symptom: true
   purpose: Stickiness keeps a running service from moving to a node that is only slightly better.
   try:
-  - {"*.resource-stickiness": 10000}
+  - {"*.resource?stickiness": 10000}
 stickiness-too-high:
   purpose: Stickiness avoids a second outage when a preferred node returns.
 no-capacity: {}
