@@ -39,6 +39,10 @@ fencing:
   power_wait: 0s
   delay: {node2: 4s}
 
+limits:
+  - reason: The monitor of a systemd unit asks only whether it runs, and sends no request.
+    faults: [service-hang]
+
 services:
   orders:
     domain: {nodes: [node1, node2], ordered: true, failback: false}

@@ -44,6 +44,11 @@ fencing:
   action: reboot
   delay: {host-02: 4s}
 
+limits:
+  # With a monitor_cmd that fails, the agent's stop reports success and leaves the container running.
+  - reason: The container's monitor sends no request.
+    faults: [service-hang]
+
 services:
   web:
     group:

@@ -140,6 +140,11 @@ def test_a_cluster_without_a_leader_is_electing(log):
     assert log.state is State.STEADY and log.tracker.role(B) == "coordinator"
 
 
+def test_the_vip_owner_is_the_active_node_of_an_application_that_names_none(log):
+    log.at(0.2, None, "reply", service="web", ok=True, sent_ns=0)
+    assert log.tracker.active_node("web") == A
+
+
 def test_there_is_no_active_node_if_the_last_reply_is_old(log):
     log.silent(3)
     assert log.tracker.active_node("web") is None

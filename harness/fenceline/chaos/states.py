@@ -122,9 +122,12 @@ class StateTracker:
             self._record_state()
 
     def _server(self, reply: Reply) -> str | None:
-        """Return the node that served a good ``reply``. Behind a load balancer, that is the director with the VIP."""
+        """Return the node that served a good ``reply``.
+
+        That is the one with the VIP behind a load balancer, and if the application does not name its node.
+        """
         service = self.topology.services.get(reply.service)
-        if service is None or not service.real_servers or service.vip is None:
+        if service is None or service.vip is None or (reply.sender and not service.real_servers):
             return reply.sender
         holders = self._holders.get(("address", str(service.vip.address)), set())
         return next(iter(holders)) if len(holders) == 1 else None

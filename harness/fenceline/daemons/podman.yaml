@@ -2,7 +2,7 @@
 # builds the image from Debian's Busybox at boot, because it cannot reach a registry.
 agent: ocf:heartbeat:podman
 port: 80
-process: conmon
+process: httpd
 packages: [podman, crun, busybox-static]
 probe: {http: /cgi-bin/who}
 parameters:
