@@ -77,7 +77,9 @@ def packets_lost(
         )
     # one burst can hit a token and all its retransmissions
     if percent <= TOLERATED_PERCENT and burst_length < 2:
-        return Impact()
+        # The cluster must not react, but each lost SYN still holds a client up for a second (RFC 6298).
+        has_clients = topology.networks[network].role == "service"
+        return _retransmissions(topology, network, percent, node) if has_clients else Impact()
     unreliable = links_unreliable(topology, links, percent if burst_length < 2 else 0)
     return unreliable | _retransmissions(topology, network, percent, node) | _pings_unreliable(topology, network)
 

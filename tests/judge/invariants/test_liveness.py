@@ -872,6 +872,15 @@ def test_the_cause_of_a_move_affects_the_new_node_only_briefly(silent, verdict):
     assert "does not affect this service" in result.reason or verdict is PASS
 
 
+@pytest.mark.parametrize(
+    ("network", "end", "verdict"), [("service", 10, PASS), ("service", 20, FAIL), ("heartbeat", 10, FAIL)]
+)
+def test_a_little_packet_loss_may_stall_the_clients_within_the_budget(network, end, verdict):
+    log = base()
+    log.fault(3, "packet-drop", impact=make_fault("packet-drop", network=network, percent=0.5).impact(log.topology))
+    assert outage(log, end, node=A).check("failover budget").verdict is verdict
+
+
 @pytest.mark.parametrize(("served", "verdict"), [(45, PASS), (100, FAIL)])
 def test_a_node_that_rejoined_must_serve_again(served, verdict):
     """The other nodes of a service that is active on all nodes hide a node that returns and runs nothing."""
