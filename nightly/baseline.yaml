@@ -38,7 +38,52 @@
   harm:
     fence before takeover: {considered-fenced: 0s}
 
+# {fault: clock-strobe, with: {node: the active node, seconds: 120}, for: 20s}
+- &strobe
+  reason: Diskless SBD takes Pacemaker for unresponsive while the clock jumps back and forth, and resets the node.
+  topologies: [web-bond]
+  cause: self-fencing after clock-strobe node=active
+  harm:
+    fenced only for cause: {fenced: 0s}
+- {<<: *strobe, cause: self-fencing after clock-strobe node=standby}
+
+# {fault: partition-bridge, with: {node: node2, networks: [heartbeat-a, heartbeat-b]}}
+- reason: Corosync keeps forming memberships while one member hears two that do not hear each other.
+  topologies: [mariadb-galera, pgsql-paf, services-3, web-bond, web-iscsi-3]
+  cause: partial-partition
+  harm:
+    membership settles: {keeps-changing: 5min}  # until the fault is healed
+
 # -- Limits of the test cluster --
+
+# {fault: stun, with: {node: gfs-01, seconds: 1.7}}
+- reason: Each of two nodes has quorum alone, so one that resumes from a pause may fence its healthy peer.
+  topologies: [apache-iscsi, gfs2-drbd, gfs2-iscsi, ha-nfs, kvm-machines, kvm-ocfs2, ledger-drbd, ledger-iscsi, ledger-multipath,
+               ledger-nfs, mysql-drbd, mysql-iscsi, orders-drbd, pgsql-iscsi, podman-iscsi, web-ipv6, web-iscsi, web-iscsi-levels, web-upgrade]
+  cause: resumed-node-won-race
+  harm:
+    fenced only for cause: {fenced: 0s}
+
+# {fault: network-cut, with: {node: the active node, networks: [service]}}
+- reason: There is no ping resource, because its updates would abort the transition during msgwait.
+  topologies: [web-iscsi-sbd]
+  cause: no-link-monitor
+  harm:
+    failover budget: {over-budget: 2min, never-returned: 2min}
+
+# {fault: network-cut, with: {node: the active node, networks: [storage]}}
+- reason: A hard mount cannot tell a lost path from a restart of the server, which the timeouts are meant to survive.
+  topologies: [ledger-nfs]
+  cause: nfs-server-silent
+  harm:
+    failover budget: {over-budget: 2min, never-returned: 2min}
+
+# {fault: drbd-link-cut, with: {resource: r}}, and then {fault: power-off, with: {node: the active node}}
+- reason: Like the deployment that it is modelled on, this cluster has no resource fencing for DRBD.
+  topologies: [mysql-drbd-heartbeat]
+  cause: drbd-stale-promoted
+  harm:
+    durability: {lost: 2min}
 
 # {fault: stun, with: {node: the active node, seconds: 25}}
 - reason: softdog is paused with its machine, so a node that resumes after msgwait runs beside its successor for an instant.

@@ -39,6 +39,10 @@ CASES = {
         "pgsql-paf",
         "{fault: service-hang, with: {node: the node that serves now, service: pgsql}, at: 2s}",
     ),
+    "a director that was off for a minute hears the master in time": (
+        "lvs-keepalived",
+        "{fault: slow-boot, with: {node: lb2}, at: 1s, for: 26.6s}",
+    ),
     "a remote node keeps the service when its connection moves": (
         "web-remote",
         "{fault: hang, with: {node: node1}, at: 2s, for: 10s}",

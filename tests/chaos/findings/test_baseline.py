@@ -289,7 +289,11 @@ def findings_in(name: str, folder: Path) -> list[Finding]:
         ("remote-exits", True),
         ("takeover-while-joining", True),
         ("sbd-misses-quorum-loss", True),
+        ("partial-partition", True),
+        ("resumed-node", True),
+        ("silent-nfs-server", True),
         ("hung-nginx-unnoticed", False),
+        ("strobing-clock", False),  # with a second fault, it did more harm
     ],
 )
 def test_the_shipped_baseline_accepts_only_its_own_causes(tmp_path, name, is_accepted):

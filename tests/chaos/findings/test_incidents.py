@@ -164,3 +164,9 @@ def test_the_outcome_has_every_violation_and_a_failure_of_the_harness(tmp_path):
 def test_a_real_run_has_its_cause_and_a_change_to_try(tmp_path, name, cause, setting):
     finding = findings_of(causes.load(name, tmp_path))[0]
     assert finding.key == cause and setting in finding.changes[0]
+
+
+@pytest.mark.integration
+def test_a_needless_fencing_explains_the_outage_that_seems_to_begin_before_it(tmp_path):
+    (finding,) = findings_of(causes.load("strobing-clock", tmp_path))
+    assert finding.key == "self-fencing after clock-strobe node=active"

@@ -170,3 +170,17 @@ exempt-then-adverts:
 stop-after-handover:
   names: ["the stop of web-daemon on rs-02 timed out"]
   omits: ["never fenced"]
+booted-alone:
+  names: ["initdead 20"]
+  omits: ["deadtime"]
+peer-had-left:
+  names: ["the fencing of rs-02 failed"]
+  omits: ["token"]
+partial-partition:
+  names: ["node2 heard members that did not hear each other"]
+resumed-node:
+  names: ["gfs-01 resumed, and fenced gfs-02"]
+silent-nfs-server:
+  names: ["an NFS server that did not answer"]
+strobing-clock:
+  names: ["rs-01 reset itself"]

@@ -105,8 +105,7 @@ class Diagnosis:
             senders = {sender for _, sender, _ in record.impact.dead_links}
             paused = {event.node for event in self.history.of(Paused, during=record.span)} & {*record.begin.targets}
             silent = (record.impact.lost | paused | senders).intersection(self.topology.service_nodes)
-            running = self.running_nodes(record.begin.t_ns - 1)  # a node that boots later has no loss to detect
-            if set(running) <= record.impact.lost:
+            if not any(self._was_watched(node, record.begin.t_ns - 1) for node in silent):
                 continue
             seen = sorted((t_ns, node) for t_ns, node in losses if t_ns >= record.begin.t_ns and node in silent)
             if seen and seen[0][0] > outage.start_ns:
@@ -117,6 +116,11 @@ class Diagnosis:
                 end_ns = first(view.t_ns for view in views if view.node != failure.old_owner)
                 return str(failure.old_owner), Span(record.begin.t_ns, end_ns or record.span.end_ns)
         return None
+
+    def _was_watched(self, node: str, t_ns: int) -> bool:
+        """Return whether ``node`` had a running stack and a running peer. Otherwise no timeout waits for it."""
+        view = self.history.last(View, node, t_ns)
+        return (view is None or bool(view.members)) and bool(set(self.running_nodes(t_ns)) - {node})
 
     def loss_of_live_member(self, node: str | None = None, survivor: str | None = None) -> str:
         """Return a clause on the last time that a ``survivor`` declared a ``node`` with power dead, or ""."""

@@ -4,13 +4,24 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
+from fenceline.judge.timeline.history import first_ns
+from fenceline.judge.timeline.intervals import Span
 from fenceline.model.event import PoweredOff
-from fenceline.report.explanation.diagnosis import Cause, Diagnosis
+from fenceline.report.explanation.diagnosis import Cause, Diagnosis, Wait
 from fenceline.report.explanation.observed_causes import unflushed
 
 
 class NfsDiagnosis(Diagnosis):
     """See ``Diagnosis``."""
+
+    def waits(self) -> Iterator[Wait]:
+        failure, owner = self.failure, self.failure.old_owner
+        for silent in failure.logged("nfs: server .* not responding", owner, failure.outage)[:1]:
+            since = Span(silent.t_ns)
+            answered_ns = first_ns(failure.logged("nfs: server .* OK", owner, since))
+            blocked = Span(0, min(answered_ns, first_ns(self.history.of(PoweredOff, owner, since))))
+            text = f"all that used the mount on {owner} waited for an NFS server that did not answer"
+            yield Wait(blocked, Cause("nfs-server-silent", text, "the timeouts and `on-fail` of the file system"))
 
     def why_data_lost(self) -> Iterator[Cause]:
         nfs = self.topology.storage.nfs

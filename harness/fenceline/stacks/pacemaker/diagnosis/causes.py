@@ -166,6 +166,7 @@ class PacemakerDiagnosis(Diagnosis):
         boots = history.boots(victim, Span(history.ready_ns, t_ns - 1))
         before = Span(boots[-1].t_ns if boots else min(history.ready_ns, failure.span.start_ns), t_ns)
         decisions = [event for event in failure.decisions("fencing.decided", before) if event.target == victim]
+        yield from self._fencings.race_after_pause(victim, before)
         if not decisions:
             if any(off.why in ("watchdog", "sysrq") for off in history.of(PoweredOff, victim, before)):
                 settings = failure.settings.quote("sbd", "SBD_WATCHDOG_TIMEOUT", "SBD_PACEMAKER=no")

@@ -45,6 +45,8 @@ fence-race: &race
   try:
   - {fencing.delay.$standby: at least 4s}
 mutual-fencing: *race
+resumed-node-won-race:
+  purpose: A delay lets its node win every race, even after a pause. Only a third vote can tell which node was healthy.
 fencing-delay:
   purpose: The delay keeps two nodes from fencing each other at once.
   try:

@@ -10,7 +10,7 @@ from fenceline.judge.timeline.fencings import fencing_events
 from fenceline.judge.timeline.history import first, first_ns
 from fenceline.judge.timeline.intervals import FOREVER, Span
 from fenceline.judge.timeline.node_states import OFF, PAUSED
-from fenceline.model.event import Decision, View
+from fenceline.model.event import Decision, Resumed, View
 from fenceline.report.explanation.diagnosis import Cause, Wait, listed
 from fenceline.report.explanation.failure import REPORT_DELAY_NS, Failure, cited
 from fenceline.stacks.pacemaker.diagnosis.scheduler_input import Cib, SchedulerInputs, explaining, quoted
@@ -195,6 +195,18 @@ class Fencings:
                     self.race_settings(),
                 )
                 yield Wait(Span(one.t_ns, history.first_quorate_ns(other.t_ns + 1)), cause, is_obstacle=True)
+
+    def race_after_pause(self, victim: str, before: Span) -> Iterator[Cause]:
+        """Yield that ``victim`` was about to fence a paused peer, which resumed and was quicker."""
+        history = self._failure.history
+        for request in self._failure.decisions("fencing.begin", before):
+            is_pending = request.node == victim and not fencing_events(
+                history, request.target, before & Span(request.t_ns)
+            )
+            since = Span(request.t_ns - _RACE_NS, before.end_ns)
+            if is_pending and request.target != victim and history.of(Resumed, request.target, since):
+                text = f"{request.target} resumed, and fenced {victim} before it was fenced itself"
+                yield Cause("resumed-node-won-race", text, self.race_settings())
 
     def race_settings(self) -> str:
         """Return a phrase with the settings that decide a fence race."""

@@ -1,0 +1,3 @@
+# See fenceline.report.explanation.advice.
+nfs-server-silent:
+  purpose: Long timeouts keep a restart of the server from getting its clients fenced.
