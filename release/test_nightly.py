@@ -1,5 +1,6 @@
 """Failures of nightly campaigns that were caused by our own configuration. script/release-check runs this."""
 
+import contextlib
 import subprocess
 
 import pytest
@@ -43,6 +44,10 @@ CASES = {
         "lvs-keepalived",
         "{fault: slow-boot, with: {node: lb2}, at: 1s, for: 26.6s}",
     ),
+    "a primary of PAF that is cut off is demoted in time": (
+        "pgsql-paf",
+        "{fault: network-cut, with: {node: the node that serves now, networks: [service]}, at: 2s}",
+    ),
     "a remote node keeps the service when its connection moves": (
         "web-remote",
         "{fault: hang, with: {node: node1}, at: 2s, for: 10s}",
@@ -52,8 +57,28 @@ CASES = {
 
 @pytest.mark.parametrize("name", CASES)
 def test_the_shipped_topology_survives(tmp_path, name):
-    topology, actions = CASES[name]
+    replay(tmp_path, *CASES[name])
+
+
+@pytest.mark.xfail(
+    strict=True,
+    raises=AssertionError,
+    reason="until a member's first ping is written, only a remote node counts as connected",
+)
+def test_a_remote_node_that_returns_takes_nothing_from_a_new_member(tmp_path):
+    actions = (
+        "{fault: software-stop, with: {nodes: [node2]}, at: 4s}, "
+        "{fault: software-stop, with: {nodes: [remote1]}, at: 1s, for: 12s}"
+    )
+    with contextlib.suppress(subprocess.CalledProcessError):  # Debian 12 fences a remote node that stops
+        replay(tmp_path, "web-remote", actions, "virtual-machine")
+    (verdict,) = tmp_path.rglob("verdict.json")
+    assert "unwanted-failback" not in verdict.read_text()
+
+
+def replay(tmp_path, topology: str, actions: str, hardware: str = "server") -> None:
     schedule = f"topology: {topology}\nseed: 1\nlength: 45s\nprobe_interval: 100ms\nactions: [{actions}]\n"
+    schedule += f"changes: {{hardware: {hardware}}}\n"
     (tmp_path / "case.yaml").write_text(schedule)
     subprocess.run(
         [FENCELINE, "chaos", "replay", "case.yaml", "--driver=virtual"], cwd=tmp_path, timeout=1200, check=True
