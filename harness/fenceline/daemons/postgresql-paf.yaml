@@ -20,6 +20,8 @@ files:
   /etc/fenceline/replication.conf: |
     # A commit waits until one of the replicas has it on its disk.
     synchronous_standby_names = 'ANY 1 (*)'
+    # Otherwise a primary that is cut off waits a minute for its replicas when it is demoted.
+    wal_sender_timeout = 15s
   /etc/fenceline/postgresql.conf: |
     hba_file = '/etc/fenceline/pg_hba.conf'
     ident_file = '/dev/null'
@@ -35,8 +37,6 @@ files:
     wal_retrieve_retry_interval = 1s
     # Otherwise a replica waits a minute for a primary that has lost its power, and commits wait with it.
     wal_receiver_timeout = 10s
-    # Otherwise a primary that is cut off waits a minute for its replicas when it is demoted.
-    wal_sender_timeout = 15s
     client_connection_check_interval = 1s
     logging_collector = on
     log_directory = '/var/log/postgresql'
