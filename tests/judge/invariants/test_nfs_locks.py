@@ -44,6 +44,10 @@ class NfsLog(Log):
         self.add(begin, "fabric", node, "link.down", network=network)
         return self.add(end, "fabric", node, "link.up", network=network)
 
+    def stopped_on(self, network: str) -> NfsLog:
+        stopped = Impact(stopped=frozenset({"nfs"}))
+        return self.fault(10, "packet-size-drop", healed=25, impact=stopped, network=network)
+
     def paused(self, begin: float, end: float, node: str = CLIENT) -> NfsLog:
         return self.power(begin, node, "paused").power(end, node, "resumed")
 
@@ -74,6 +78,8 @@ def test_a_lost_lock_fails_although_it_is_taken_again():
         ("cut, then paused", NfsLog().cut(10, 14).paused(13, 17).cut(17, 21), Verdict.PASS),
         ("server's cable cut", NfsLog().cut(10, 25, OLD), Verdict.PASS),
         ("firewall", NfsLog().fault(10, "firewall", CLIENT, healed=25, impact=CUT_OFF), Verdict.PASS),
+        ("large packets are lost", NfsLog().stopped_on("service"), Verdict.PASS),
+        ("the server's disk was cut off", NfsLog().stopped_on("storage"), Verdict.FAIL),
         ("half a lease", NfsLog().cut(10, 16), Verdict.UNKNOWN),
         ("briefly", NfsLog().paused(10, 13), Verdict.FAIL),
         ("briefly, three times", NfsLog().cut(10, 14).cut(15, 19).cut(20, 24), Verdict.FAIL),

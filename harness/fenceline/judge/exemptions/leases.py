@@ -12,17 +12,18 @@ from fenceline.judge.timeline.resources import vip_key
 LEASE_EXPIRED = Exemption(
     "NFS lease expired",
     "An NFS client loses its locks if it cannot renew its lease (RFC 8881, section 8.4.3).",
-    "For as long as the lease, the client was paused or cut off, or the server's cable was cut.",
+    "For as long as the lease, the client was paused or cut off, or its route to the server was blocked.",
 )
 
 
 def nfs_client_isolated(history: History, service: str, client: str) -> IntervalSet:
-    """Return the times in which ``client`` was seen to be paused or cut off, or the server's cable was cut."""
+    """Return the times in which ``client`` was seen to be paused or cut off, or its route to the server was blocked."""
     network = history.topology.networks_with("service")[0]
     times = times_of(held for held in history.held(POWER, client) if held.value == PAUSED)
     times |= history.cable_cuts(client, network)
     for record in fault_records(history):
-        if record.confirmed_ns is not None and client in record.impact.ineligible:
+        blocks_route = service in record.impact.stopped and record.begin.params.get("network") == network
+        if record.confirmed_ns is not None and (client in record.impact.ineligible or blocks_route):
             times |= [Span(record.injected_ns or record.confirmed_ns, record.span.end_ns)]
     for held in history.held(vip_key(history.topology.services[service])):
         times |= history.cable_cuts(held.node, network) & [held.span]
