@@ -200,8 +200,8 @@ def test_stopped_resources_are_no_services():
 def test_a_mistake_in_a_stopped_resource_does_not_block_the_acceptance(nodes, severity):
     group = f'<group id="shop">{ADDRESS.format("shop-ip", 52)}<primitive id="a" class="systemd" type="nginx"/></group>'
     result = attached(status(resource("web", *nodes)), group)
-    severities = {diagnostic.rule: diagnostic.severity for diagnostic in result.diagnostics}
-    assert severities["no-monitor, resource-missing-from-group"] == severity
+    of_web = {each.rule: each.severity for each in result.diagnostics if each.message.startswith("web")}
+    assert of_web["no-monitor"] == severity
 
 
 def test_no_service_is_expected_on_a_node_with_a_ban_or_in_standby():

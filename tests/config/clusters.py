@@ -99,22 +99,28 @@ resource r0 {
     on two { address 10.1.5.2:7788; }
 }
 """
+PCS = """\
+pcs cluster setup pair a b
+pcs resource create ip IPaddr2 ip=10.1.4.80
+"""
 GFS = """\
-pcs cluster setup render a addr=10.1.1.1 addr=10.1.2.1 b addr=10.1.1.2 addr=10.1.2.2 \\
-    c addr=10.1.1.3 addr=10.1.2.3 quorum wait_for_all=1
-pcs property set no-quorum-policy=freeze
-pcs stonith create f1 fence_ipmilan ip=10.1.9.1 pcmk_host_list=a op monitor interval=60s
-pcs stonith create f2 fence_ipmilan ip=10.1.9.2 pcmk_host_list=b op monitor interval=60s
-pcs stonith create f3 fence_ipmilan ip=10.1.9.3 pcmk_host_list=c op monitor interval=60s
-pcs constraint location f1 avoids a
-pcs constraint location f2 avoids b
-pcs constraint location f3 avoids c
-pcs resource create dlm ocf:pacemaker:controld op monitor interval=30s on-fail=fence
-pcs resource clone dlm interleave=true
-pcs resource create fs Filesystem device=/dev/vg/lv directory=/srv/x fstype=gfs2 op monitor interval=20s on-fail=fence
-pcs resource clone fs interleave=true
-pcs constraint order start dlm-clone then fs-clone
-pcs constraint colocation add fs-clone with dlm-clone
+node 1: a
+node 2: b
+node 3: c
+property no-quorum-policy=freeze
+primitive f1 stonith:fence_ipmilan params ip=10.1.9.1 pcmk_host_list=a op monitor interval=60s
+primitive f2 stonith:fence_ipmilan params ip=10.1.9.2 pcmk_host_list=b op monitor interval=60s
+primitive f3 stonith:fence_ipmilan params ip=10.1.9.3 pcmk_host_list=c op monitor interval=60s
+location not-a f1 -inf: a
+location not-b f2 -inf: b
+location not-c f3 -inf: c
+primitive dlm ocf:pacemaker:controld op monitor interval=30s on-fail=fence op start timeout=90 op stop timeout=100
+clone dlm-clone dlm meta interleave=true
+primitive fs Filesystem params device=/dev/vg/lv directory=/srv/x fstype=gfs2 \\
+    op monitor interval=20s timeout=40s on-fail=fence op start timeout=60 op stop timeout=60
+clone fs-clone fs meta interleave=true
+order locks-first Mandatory: dlm-clone fs-clone
+colocation with-locks inf: fs-clone dlm-clone
 """
 #: The first node has two power supplies, on two PDUs.
 CABINET = (
@@ -249,7 +255,7 @@ CLEAN = {
     "multicast": {"crm.txt": CRM, "corosync.conf": MULTICAST},
     "drbd": {"crm.txt": DRBD_CRM, "corosync.conf": COROSYNC, "r0.res": DRBD},
     "cabinet": {"crm.txt": CABINET, "corosync.conf": COROSYNC},
-    "gfs2": {"setup.sh": GFS},
+    "gfs2": {"crm.txt": GFS},
     "sbd": {"crm.txt": SBD_CRM, "corosync.conf": COROSYNC, "dump.txt": SBD_DUMP, "sbd": SBD},
     "diskless": {"crm.txt": DISKLESS, "sbd": "SBD_STARTMODE=always\nSBD_WATCHDOG_TIMEOUT=10\n"},
     "booth": {

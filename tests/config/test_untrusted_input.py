@@ -20,12 +20,11 @@ import yaml
 from fenceline.cli import main, make_parser
 from fenceline.config.adopt.acceptance import write_report
 from fenceline.config.adopt.project_builder import make_project
-from fenceline.config.formats.shell import interpreter
 from fenceline.config.formats.source import Source
 from fenceline.config.source import tools
 from fenceline.config.source.input_files import classify_sources, read_input_files
 from fenceline.core.errors import FencelineError
-from tests.config.clusters import CASES, CLEAN, CRM, GFS, KEEPALIVED
+from tests.config.clusters import CASES, CLEAN, CRM, KEEPALIVED, PCS
 from tests.config.secrets_helpers import RecordingTools, write_input
 from tests.config.source.input_files_helpers import CIB
 
@@ -146,13 +145,14 @@ def test_the_report_is_not_written_through_a_link_in_a_run_folder():
         "resource update dlm --corosync_conf=/marker",
         "resource create x --group g ocf:../../marker:y",
         "resource create x 'ocf:heartbeat:a;marker'",
+        "cluster setup c a b --corosync_conf=/marker",
         "dr set-recovery-site marker",
     ],
 )
 def test_pcs_gets_only_what_edits_the_cib(line):
     recorder = RecordingTools()
     with contextlib.suppress(FencelineError):
-        project_of({"setup.sh": f"{GFS}pcs {line}\n"}, tools=recorder)
+        project_of({"setup.sh": f"{PCS}pcs {line}\n"}, tools=recorder)
     assert "marker" not in json.dumps([files.get("calls.json") for files in recorder.files])
 
 
@@ -220,7 +220,7 @@ def test_links_and_devices_in_archives_are_not_read():
     "files",
     [
         {"keepalived.conf": KEEPALIVED + "include {}\n"},
-        {"setup.sh": GFS + ". {}\npcs resource create $(cat {}) Dummy\n"},
+        {"setup.sh": PCS + ". {}\npcs resource create $(cat {}) Dummy\n"},
         {"cib.xml": '<!DOCTYPE cib [<!ENTITY x SYSTEM "{}">]>' + CIB.replace("<nodes>", "<nodes>&x;")},
     ],
 )
@@ -271,20 +271,13 @@ MULTIPLIERS = {
         f"k{n}.conf": f"global_defs {{\n}}\n# {'x' * 999}\n" * 20 + f"include k{n + 1}.conf\n" * 2 for n in range(12)
     }
     | {"keepalived.conf": KEEPALIVED + "include k0.conf\n"},
-    "source": {f"s{n}.sh": f"X={'x' * 9999}\n" + f". s{n + 1}.sh\n" * 2 for n in range(12)}
-    | {"a.sh": GFS + ". s0.sh\n"},
     "blocks": {"keepalived.conf": KEEPALIVED + "a {\n" * 3000 + "}\n" * 3000},
-    "variables": {"a.sh": GFS + "A=xxxxxxxx\n" + "A=$A$A\n" * 60},
-    "braces": {"a.sh": GFS + f"echo {'x' * 999}{{1..99999999999}}\n"},
-    "loops": {"a.sh": GFS + "for a in {1..500}; do for b in {1..500}; do for c in {1..500}; do x=; done; done; done\n"},
-    "pattern": {"a.sh": GFS + f"[[ {'a' * 60}b =~ ^(a+)+$ ]] && pcs status\n"},
     "references": {"cib.xml": CIB.replace("</resources>", f"</resources><constraints>{RULES}</constraints>")},
 }
 
 
 @pytest.mark.parametrize("kind", MULTIPLIERS)
-def test_input_that_multiplies_is_refused_in_one_message(kind, capsys, monkeypatch):
-    monkeypatch.setattr(interpreter, "_MAX_CPU_S", 0.5, raising=False)
+def test_input_that_multiplies_is_refused_in_one_message(kind, capsys):
     status, message = adopt(MULTIPLIERS[kind]), capsys.readouterr().err
     assert status == 1 and re.search(r"\.(conf|sh|xml)\b.*more than", message), message
 
@@ -307,17 +300,6 @@ def test_a_multiplier_that_no_reader_limits_is_stopped(work, message, monkeypatc
     with pytest.raises(FencelineError, match=f"in: .*{message}"):
         arguments = PARSER.parse_args(["adopt", write_input(Path("in"), {"crm.txt": CRM})])
         arguments.run(arguments)
-
-
-def test_a_long_loop_is_followed_to_its_end_and_an_endless_one_is_reported():
-    project = project_of(
-        {
-            "a.sh": GFS + "for i in {1..600}; do n=$i; done\npcs resource create r$n Dummy\n"
-            "while true; do x=1; pcs property set a=b; done\n"
-        }
-    )
-    assert 'id="r600"' in project.files["adopted/cib.xml"][0]
-    assert any("512 rounds" in text for _, text in project.dispositions.all("left out"))
 
 
 # The property

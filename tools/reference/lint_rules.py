@@ -18,7 +18,8 @@ PRODUCT_TITLES = {
     "haproxy": "HAProxy",
     "heartbeat": "Heartbeat",
     "cman": "cman and rgmanager",
-    "system": "Node settings",
+    "budget": "The failover budget",
+    "syntax": "Syntax",
 }
 
 _INTRODUCTION = """\

@@ -17,10 +17,18 @@ NO_FENCING_LINE = NO_FENCING.splitlines().index("    stonith-enabled=false \\") 
 FORMATS = ("text", "json", "sarif")
 
 
+class SilentTools:
+    """Tools that have no complaint, and leave crm text to the built-in parser."""
+
+    def run(self, script, files):
+        return {"said": ""}
+
+
 @pytest.fixture
 def lint(tmp_path, monkeypatch, capsys):
     """Return a function that writes files to ``etc/``, lints them, and returns (status, stdout, stderr)."""
     monkeypatch.chdir(tmp_path)
+    monkeypatch.setattr("fenceline.cli.commands.lint.find_tools", SilentTools)
 
     def run(files, *options):
         for name, text in files.items():
@@ -185,3 +193,9 @@ def test_the_reference_page_lists_every_rule_once_under_its_product():
     assert page.startswith("# Lint rules\n")
     assert sorted(re.findall(r"^### `(.*)`$", page, re.MULTILINE)) == sorted(RULES)
     assert page.index("## Pacemaker") < page.index("### `fencing-off`") < page.index("## Corosync")
+
+
+def test_without_the_image_a_warning_says_that_the_syntax_is_not_checked(lint, monkeypatch):
+    monkeypatch.setattr("fenceline.cli.commands.lint.find_tools", lambda: None)
+    status, _, errors = lint(cluster())
+    assert status == 0 and "the syntax is not checked" in errors and "fenceline image build" in errors

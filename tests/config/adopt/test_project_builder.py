@@ -199,12 +199,6 @@ def test_every_operation_has_an_interval_and_every_element_an_id_of_its_own(name
     assert all(element.get("id") for element in root.iter() if element.tag in named)
 
 
-def test_pcs_resources_get_the_default_operations_of_their_agents():
-    root = ET.fromstring(adopted("04-nfs-pair").files["adopted/cib.xml"][0])
-    timeouts = {op.get("name"): op.get("timeout") for op in root.find(".//primitive[@id='nas_fs_home']").iter("op")}
-    assert timeouts == {"monitor": "40s", "start": "60s", "stop": "60s"}
-
-
 def test_clone_becomes_a_service_on_all_nodes():
     project = adopted("05-gfs2-three")
     services = project.topology.services
@@ -340,7 +334,7 @@ def test_two_resources_with_one_unit_share_a_stub():
 
 
 def test_locks_that_pacemaker_does_not_start_are_started():
-    files = {"setup.sh": "\n".join(line for line in CLEAN["gfs2"]["setup.sh"].splitlines() if "dlm" not in line)}
+    files = {"crm.txt": "\n".join(line for line in CLEAN["gfs2"]["crm.txt"].splitlines() if "dlm" not in line)}
     project = make_project(classify_sources([Source(name, text) for name, text in files.items()]))
     assert project.topology.cluster_mountpoints == {"/srv/x"}
     assert "systemctl start dlm" in project.files["adopted/setup.sh"][0]
@@ -510,10 +504,9 @@ def test_promoted_instance_is_probed_at_one_address():
 
 def test_service_inherits_the_bans_of_its_clone():
     files = dict(CLEAN["gfs2"])
-    files["setup.sh"] += (
-        "pcs resource create ip IPaddr2 ip=10.1.4.90\n"
-        "pcs constraint colocation add ip with fs-clone\n"
-        "pcs constraint order fs-clone then ip\npcs constraint location fs-clone avoids c\n"
+    files["crm.txt"] += (
+        "primitive ip IPaddr2 params ip=10.1.4.90\ncolocation with-fs inf: ip fs-clone\n"
+        "order after-fs Mandatory: fs-clone ip\nlocation never fs-clone -inf: c\n"
     )
     domain = make_project(classify_sources([Source(*item) for item in files.items()])).topology.services["ip"].domain
     assert (domain.nodes, domain.restricted) == (("a", "b"), True)

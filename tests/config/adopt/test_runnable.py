@@ -7,7 +7,8 @@ import pytest
 
 from benchmarks.budget_formula import VARIANTS, pacemaker
 from fenceline.config.lint import changes
-from fenceline.config.source.tool_readers import changed_cib, refusals
+from fenceline.config.source.pcs_commands import changed_cib
+from fenceline.config.source.tool_readers import refusals
 from fenceline.core.errors import FencelineError
 from tests.config.adopt.runnable_helpers import adopt
 from tests.config.source.tools_helpers import TOOLS, in_image
@@ -108,9 +109,8 @@ def test_configuration_that_resembles_saved_state_is_kept():
 
 
 def test_crmsh_abbreviations_are_read():
-    files = pacemaker()
-    script = f"#!/bin/sh\ncrm conf <<END\n{files.pop('crm.txt').replace('primitive vip', 'prim vip')}END\n"
-    assert list(adopt(files | {"setup.sh": script}).topology.services) == ["vip"]
+    script = "node a\nnode b\ncrm conf prim vip IPaddr2 params ip=10.1.4.80\n"
+    assert list(adopt({"setup.sh": "crm configure property a=b\n" + script}).topology.services) == ["vip"]
 
 
 def test_ping_reaches_the_client_in_place_of_each_host():
@@ -341,16 +341,6 @@ def test_a_command_from_an_edited_project_is_not_run():
 def test_corosync_2_encryption_over_udpu_runs_over_knet(tools):
     project = adopt(pacemaker(totem="transport: udpu\ncrypto_cipher: aes256\ncrypto_hash: sha1"), tools=tools)
     assert "udpu" not in project.files["adopted/corosync.conf"][0]
-
-
-def test_several_pcs_rules_for_one_resource_get_ids_of_their_own():
-    rules_text = "".join(f"pcs constraint location vip rule score={score} defined a\n" for score in (1, 2))
-    project = adopt(
-        {"setup.sh": f"pcs cluster setup c a b\npcs resource create vip IPaddr2 ip=10.1.4.80\n{rules_text}"}
-    )
-    assert (
-        len({entry.get("id") for entry in ET.fromstring(project.files["adopted/cib.xml"][0]).iter("rsc_location")}) == 2
-    )
 
 
 def test_clients_probe_the_promoted_database_and_not_a_health_check_beside_its_address():

@@ -9,38 +9,6 @@ from tests.config.formats.files import adopted, source
 
 NODES = "node 1: alpha\nnode 2: beta\n"
 VIPS = "".join(f"primitive {name} IPaddr2 params ip=192.168.50.20{index}\n" for index, name in enumerate("vw"))
-SETUP = "#!/bin/bash\npcs cluster setup demo alpha beta\n"
-VIP = "pcs resource create v IPaddr2 ip=192.168.50.200\n"
-
-
-@pytest.mark.parametrize(
-    "text",
-    [
-        f'if [[ $HOSTNAME = "alpha" ]]; then\n{VIP}fi\n',
-        f'if [ "$(hostname -s)" = beta ]; then\n:\nelse\n{VIP}fi\n',
-        f'me=$(uname -n)\nif [ "$me" = alpha ]; then\n{VIP}fi\n',
-        f'[ "$(hostname)" != alpha ] && exit 0\n{VIP}',
-        f'if [ "$(hostname)" != alpha ]; then\n exit 0\nfi\n{VIP}',
-        f'[ "$HOSTNAME" = alpha ] && {VIP}',
-        f"case $(hostname) in\n alpha)\n {VIP} ;;\n beta) : ;;\nesac\n",
-    ],
-)
-def test_hostname_branches_all_configure_the_cluster(text):
-    topology, notes = adopted(source("p.sh", SETUP + text))
-    assert list(topology.services) == ["v"]
-    assert not any("not read" in note for note in notes)
-
-
-@pytest.mark.parametrize("question", ["[[ $REPLY =~ ^[Yy]$ ]]", '[ "$answer" = "yes" ]', '[[ "${REPLY}" == [yY] ]]'])
-def test_confirmation_prompt_is_answered_with_yes(question):
-    topology, _ = adopted(source("p.sh", f'{SETUP}read -p "Sure? " answer\nif {question}; then\n{VIP}fi\n'))
-    assert list(topology.services) == ["v"]
-
-
-def test_per_node_values_are_unknown():
-    branches = "if [ $(hostname) = alpha ]; then\nip=192.168.50.1\nelse\nip=192.168.50.2\nfi\n"
-    _, notes = adopted(source("p.sh", f"{SETUP}{VIP}{branches}pcs resource create w IPaddr2 ip=$ip\n"))
-    assert any("ip=$ip: unknown variable" in note for note in notes)
 
 
 @pytest.mark.parametrize(
@@ -80,12 +48,6 @@ def test_logical_volume_on_drbd_maps_to_the_drbd_resource(device):
     assert topology.services["service"].filesystem.drbd == "r0"
 
 
-def test_missing_nodes_error_lists_skipped_commands():
-    text = "#!/bin/sh\nif [ -e /etc/x ]; then\n crm configure node alpha\nfi\ncrm configure primitive v IPaddr2\n"
-    with pytest.raises(FencelineError, match=r"names no node(.|\n)*crm configure node alpha"):
-        adopted(source("crm", text))
-
-
 @pytest.mark.parametrize("resource", ["c", "d"])
 def test_two_masters_are_noted_and_the_device_stays_on_drbd(resource):
     """See cib-two-primaries: the file system must not get a separate disk."""
@@ -117,12 +79,6 @@ def test_two_masters_are_noted_and_the_device_stays_on_drbd(resource):
 def test_location_target_forms(location):
     topology, _ = adopted(source("crm", f"{NODES}{VIPS}tag t v w\nlocation {location}\n"))
     assert {item.domain.nodes for item in topology.services.values()} == {("beta", "alpha")}
-
-
-@pytest.mark.parametrize("resource", ["v", "resource%v", "regexp%^v$"])
-def test_pcs_location_target_forms(resource):
-    topology, _ = adopted(source("p.sh", f"{SETUP}{VIP}pcs constraint location {resource} prefers beta\n"))
-    assert topology.services["v"].domain.nodes == ("beta", "alpha")
 
 
 PCMK = (
@@ -292,17 +248,6 @@ def test_a_group_has_all_its_addresses_and_disks():
 DISK = "primitive f{0} Filesystem params device={1} directory=/{0} fstype=ext4\n"
 
 
-def test_pcs_options_may_precede_the_agent():
-    topology, _ = adopted(
-        source(
-            "p.sh",
-            f"{SETUP}pcs resource create v --group g IPaddr2 ip=10.0.0.200\n"
-            "pcs resource create w --group g nginx op monitor interval=7s\n",
-        )
-    )
-    assert [part.kind for part in topology.services["g"].group] == ["vip", "resource"]
-
-
 @pytest.mark.parametrize(
     ("scores", "sticky", "failback", "is_noted"),
     [
@@ -330,25 +275,11 @@ def test_monitor_without_an_interval_is_only_a_probe(operation, monitor):
     assert topology.services["v"].vips[0].monitor == monitor
 
 
-def test_quorum_device_added_before_setup_is_kept():
-    topology, notes = adopted(
-        source("p.sh", f"pcs quorum device add model net host=q algorithm=lms\n{SETUP}{VIP}pcs stonith level\n")
-    )
-    assert topology.stack.quorum.policy == "qdevice"
-    assert not any("left out" in note or "stonith level" in note for note in notes)
-
-
 def test_nodes_listed_by_address_get_inferred_names():
     nodes = "".join(f"node {{\n ring0_addr: 10.1.1.{number}\n nodeid: {number}\n}}\n" for number in (1, 2))
     corosync = source("corosync.conf", f"totem {{\n version: 2\n}}\nnodelist {{\n{nodes}}}\n")
     topology, notes = adopted(corosync, source("crm", f"{VIPS}location here v 50: beta\nlocation there w 50: alpha\n"))
     assert list(topology.nodes) == ["alpha", "beta"]
-
-
-@pytest.mark.parametrize("where", ["which", "command -v"])
-def test_looked_up_program_path_is_recognised(where):
-    topology, notes = adopted(source("p.sh", f"{SETUP}PCS=$({where} pcs)\n{VIP.replace('pcs', '$PCS')}"))
-    assert list(topology.services) == ["v"] and not any("not read" in note for note in notes)
 
 
 def test_typographic_quotes_and_dashes_are_undone():
@@ -362,21 +293,3 @@ def test_typographic_quotes_and_dashes_are_undone():
 def test_prompt_before_crm_output_is_ignored():
     _, notes = adopted(source("crm.txt", f"alpha:~ # crm configure show\n{NODES}{VIPS}"))
     assert not any("not expressed" in note for note in notes)
-
-
-def test_pcs_options_accept_an_equals_sign():
-    web = "pcs resource create w nginx --group=g --before=v\n"
-    topology, _ = adopted(source("p.sh", f"{SETUP}{VIP[:-1]} --group=g\n{web}"))
-    assert [part.kind for part in topology.services["g"].group] == ["resource", "vip"]
-
-
-def test_continuation_prompt_is_not_a_redirection():
-    topology, _ = adopted(source("p.sh", f"pcs cluster setup demo --start \\\n> alpha \\\n> beta\n{VIP}"))
-    assert (topology.cluster_nodes, list(topology.services)) == (("alpha", "beta"), ["v"])
-
-
-def test_every_menu_entry_is_run():
-    """The user sets up the cluster first, and runs the script again for the other entries."""
-    menu = "read -p 'choice: ' n\ncase $n in\n1)\n {} ;;\n2)\n {} ;;\n*)\n echo 1 or 2\n exit ;;\nesac\n"
-    topology, _ = adopted(source("p.sh", menu.format("pcs cluster setup demo alpha beta", VIP)))
-    assert (topology.cluster_nodes, list(topology.services)) == (("alpha", "beta"), ["v"])

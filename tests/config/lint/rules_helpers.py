@@ -1,6 +1,6 @@
 """What test_rules.py shares with other tests."""
 
-from tests.config.clusters import CLEAN, COROSYNC, CRM, HA_CF, KEEPALIVED, KEEPALIVED_2
+from tests.config.clusters import CLEAN, CRM, HA_CF, KEEPALIVED, KEEPALIVED_2
 
 THIRD_NODE = (
     "    node {\n        name: two",
@@ -102,19 +102,13 @@ DEFECTS = [
         },
         '"a"',
     ),
-    ("no-quorum-policy", "gfs2", {"setup.sh": [("freeze", "ignore")]}, "ignore"),
-    ("no-quorum-policy", "gfs2", {"setup.sh": [("freeze", "stop")]}, "policy=stop"),
+    ("no-quorum-policy", "gfs2", {"crm.txt": [("freeze", "ignore")]}, "ignore"),
+    ("no-quorum-policy", "gfs2", {"crm.txt": [("freeze", "stop")]}, "policy=stop"),
     (
         "corosync-single-link",
         "pacemaker",
         {"corosync.conf": [("        ring1_addr: 10.1.2.1\n", ""), ("        ring1_addr: 10.1.2.2\n", "")]},
         "node {",
-    ),
-    (
-        "corosync-differs",
-        "pacemaker",
-        {"two/corosync.conf": [("", COROSYNC.replace("token: 3000", "token: 4000"))]},
-        "token: 4000",
     ),
     ("consensus", "pacemaker", {"corosync.conf": [("consensus: 3600", "consensus: 3000")]}, "consensus"),
     (
@@ -194,28 +188,7 @@ DEFECTS = [
         "primitive fs",
     ),
     ("threshold-without-expiry", "pacemaker", {"crm.txt": [(" failure-timeout=300s", "")]}, "migration-threshold"),
-    ("clone-not-interleaved", "gfs2", {"setup.sh": [("clone fs interleave=true", "clone fs")]}, "clone fs"),
-    (
-        "dlm-on-fail-not-fence",
-        "gfs2",
-        {"setup.sh": [("interval=30s on-fail=fence", "interval=30s on-fail=restart")]},
-        "restart",
-    ),
-    (
-        "keepalived-address-ignored",
-        "keepalived",
-        {f"lb{number}/keepalived.conf": [("10.1.4.80/24", "10.1.4.80/24 10.1.4.81/24")] for number in (1, 2)},
-        "4.81",
-    ),
-    (
-        "keepalived-address-ignored",
-        "keepalived",
-        {
-            f"lb{number}/keepalived.conf": [("10.1.4.80/24", "10.1.4.80/24 dev bond0.1200 label bond0.1200:intra")]
-            for number in (1, 2)
-        },
-        "label",
-    ),
+    ("clone-not-interleaved", "gfs2", {"crm.txt": [("fs meta interleave=true", "fs")]}, "clone fs"),
     (
         "leftover-location-constraint",
         "pacemaker",
@@ -253,21 +226,6 @@ DEFECTS = [
     ("group-out-of-order", "pacemaker", {"crm.txt": [("group g vg fs", "group g fs vg")]}, "primitive fs"),
     ("drbd-not-fenced", "drbd", {"r0.res": [("fencing resource-and-stonith", "on-io-error detach")]}, "handlers"),
     ("drbd-not-fenced", "drbd", {"r0.res": [("fence-peer", "split-brain")]}, "handlers"),
-    (
-        "drbd-invalid-device-or-address",
-        "drbd",
-        {
-            "r0.res": [
-                (
-                    "disk /dev/sdb;\n    meta-disk internal;",
-                    "disk /dev/sdb;\n    volume 1 {"
-                    "\ndevice /dev/drbd1;\ndisk /dev/sdd;\nmeta-disk /dev/sdc[1];\n}\n    meta-disk /dev/sdc[1];",
-                )
-            ]
-        },
-        "meta-disk",
-    ),
-    ("drbd-invalid-device-or-address", "drbd", {"r0.res": [("5.2:7788", "5.2")]}, "on two"),
     ("harmful-option-value", "pacemaker", {"crm.txt": [("stonith-timeout=60s", "stonith-timeout=60000")]}, "60000"),
     (
         "harmful-option-value",
@@ -275,7 +233,6 @@ DEFECTS = [
         {"crm.txt": [("op stop timeout=60s op monitor interval=20s", "op stop timeout=60000 op monitor interval=20s")]},
         "60000",
     ),
-    ("drbd-syntax-error", "drbd", {"r0.res": [("protocol C;", "protocol C\n        cram-hmac-alg sha1;")]}, "protocol"),
     (
         "drbd-bad-option-value",
         "drbd",
@@ -283,17 +240,12 @@ DEFECTS = [
         "ping-timeout",
     ),
     ("drbd-bad-option-value", "drbd", {"r0.res": [("/crm-fence-peer.sh", "/crm-unfence-peer.sh")]}, "fence-peer"),
-    *(
-        ("drbd-address-mismatch", "drbd", {"r0.res": [("resource r0", MORE_DRBD + "resource r0"), *changes]}, "address")
-        for changes in ([("5.2:7788", "6.2:7788")], [("5.2:7788", "5.X:7788"), ("5.1:7788", "5.2:7788"), ("X", "1")])
-    ),
     ("drbd-protocol", "drbd", {"r0.res": [("protocol C", "protocol A")]}, "protocol"),
     ("drbd-two-primaries", "drbd", {"r0.res": [("protocol C;", "protocol C; allow-two-primaries yes;")]}, "allow"),
     ("sbd-msgwait", "sbd", {"dump.txt": [("(msgwait)  : 20", "(msgwait)  : 15")]}, "watchdog"),
     ("sbd-disks", "sbd", {"sbd": [("by-id/a", "by-id/a;/dev/disk/by-id/b")]}, "SBD_DEVICE"),
     ("sbd-disks", "sbd", {"sbd": [('SBD_DEVICE="/dev/disk/by-id/a"\n', "")]}, "SBD_STARTMODE"),
     ("database-not-durable", "database", {"postgresql.conf": [("fsync = on", "fsync = off")]}, "fsync"),
-    ("haresources-differ", "heartbeat", {"two/haresources": [(" apache2", "")]}, "Filesystem"),
     (
         "deadtime",
         "heartbeat",
@@ -448,21 +400,6 @@ DEFECTS = [
         {"lb1/keepalived.conf": [("BACKUP", "MASTER"), ("150", "90"), ("-60", "0")]},
         "priority",
     ),
-    (
-        "virtual-servers-differ",
-        "keepalived",
-        {
-            f"lb{number}/keepalived.conf": [
-                (
-                    "vrrp_script",
-                    f"virtual_server 10.1.4.80 80 {{\n real_server 10.1.5.{number} 80 {{\n TCP_CHECK\n }}\n}}\n"
-                    "vrrp_script",
-                )
-            ]
-            for number in (1, 2)
-        },
-        "virtual_server",
-    ),
     ("keepalived-slow-check", "keepalived", {"lb1/keepalived.conf": [("interval 2", "interval 60")]}, "interval"),
     (
         "lvs-real-server-check-or-port",
@@ -514,21 +451,6 @@ DEFECTS = [
         {"cluster.conf": [('expected_votes="3"/>', 'expected_votes="5" two_node="1"/><quorumd/>')]},
         "two_node",
     ),
-    # The outlets are cycled one after the other, so each supply is back before the other goes off.
-    (
-        "cman-dual-power-supply-order",
-        "cman",
-        {
-            "cluster.conf": [
-                ('<device name="f" port="b"/>', '\n<device name="u" port="1"/>\n<device name="v" port="1"/>\n'),
-                (
-                    "<fencedevices>",
-                    '<fencedevices><fencedevice agent="fence_apc" name="u"/><fencedevice agent="fence_apc" name="v"/>',
-                ),
-            ]
-        },
-        'name="u" port="1"',
-    ),
     (
         "dopd-missing",
         "drbd",
@@ -567,15 +489,6 @@ DEFECTS = [
         },
         "nginx",
     ),
-    (
-        "heartbeat-ipfail-incomplete",
-        "heartbeat",
-        {
-            name: [("node one two", "respawn hacluster /usr/lib/heartbeat/ipfail\nnode one two")]
-            for name in ("one/ha.cf", "two/ha.cf")
-        },
-        "ipfail",
-    ),
     ("cman-clean-start", "cman", {"cluster.conf": [("<rm>", '<fence_daemon clean_start="1"/>\n<rm>')]}, "clean_start"),
     (
         "cman-single-node-domain",
@@ -606,18 +519,6 @@ DEFECTS = [
         'name="b"',
     ),
     (
-        "heartbeat-unknown-keyword",
-        "heartbeat",
-        {f"{name}/ha.cf": [("node one", "mcast eth0 192.168.1.9 694 1 0\nnode one")] for name in ("one", "two")},
-        "mcast",
-    ),
-    (
-        "heartbeat-unknown-keyword",
-        "heartbeat",
-        {f"{name}/ha.cf": [("node one", "auto_failback of\nnode one")] for name in ("one", "two")},
-        "auto",
-    ),
-    (
         "cman-wrong-bmc",
         "cman",
         {
@@ -628,12 +529,6 @@ DEFECTS = [
             ]
         },
         'name="b"',
-    ),
-    (
-        "cman-unknown-resource",
-        "cman",
-        {"cluster.conf": [('<ip address="10.1.4.80"/>', '<ip address="10.1.4.80"/>\n<script ref="wbe"/>')]},
-        "wbe",
     ),
     (
         "cman-no-recovery-or-autostart",
@@ -654,15 +549,6 @@ DEFECTS = [
         {"crm.txt": [("ms:promote g:start", "ms:promote g:start\norder x fs wbe")]},
         "wbe",
     ),
-    ("invalid-address-or-netmask", "pacemaker", {"crm.txt": [("ip=10.1.4.80", "ip=10.1.4.800")]}, "800"),
-    ("invalid-address-or-netmask", "cman", {"cluster.conf": [("10.1.4.80", "10.1.4")]}, "10.1.4"),
-    (
-        "keepalived-invalid-router-id",
-        "keepalived",
-        {name: [("id 51", "id 300")] for name in ("lb1/keepalived.conf", "lb2/keepalived.conf")},
-        "300",
-    ),
-    ("corosync-invalid-config", "pacemaker", {"corosync.conf": [("token: 3000", "token: 3s")]}, "3s"),
     (
         "drbd-two-primaries",
         "drbd",
@@ -697,8 +583,8 @@ DEFECTS = [
     (
         "storage-constraint-missing",
         "gfs2",
-        {"setup.sh": [("start dlm-clone then fs-clone", "start fs-clone then dlm-clone")]},
-        "order start",
+        {"crm.txt": [("dlm-clone fs-clone", "fs-clone dlm-clone")]},
+        "order locks",
     ),
     (
         "cman-services",
@@ -732,28 +618,6 @@ DEFECTS = [
         "keepalived",
         {"haproxy.cfg": [("", "global\n daemon\nbackend b\n server a 10.1.5.1:80 check\n server c 10.1.5.2:80\n")]},
         "server c",
-    ),
-    (
-        "enabled-at-boot",
-        "gfs2",
-        {
-            "setup.sh": [
-                (
-                    "pcs property",
-                    (
-                        "pcs resource create web systemd:nginx op monitor interval=9s\nsystemctl enable nginx\npcs "
-                        "property"
-                    ),
-                )
-            ]
-        },
-        "enable nginx",
-    ),
-    (
-        "mounted-at-boot",
-        "pacemaker",
-        {"fstab": [("", "proc /proc proc defaults 0 0\n/dev/vg/www /srv/www ext4 defaults 0 2\n")]},
-        "/srv/www",
     ),
     (
         "no-failover-target",
@@ -826,25 +690,6 @@ DEFECTS = [
         "requires",
     ),
     (
-        "corosync-invalid-config",
-        "pacemaker",
-        {"corosync.conf": [("ring0_addr: 10.1.1.2", "ring0_addr: 10.1.1.1")]},
-        "ring0_addr: 10.1.1.1",
-    ),
-    (
-        "corosync-invalid-config",
-        "pacemaker",
-        {"corosync.conf": [("token: 3000", "transport: udpu\n    token: 3000")]},
-        "udpu",
-    ),
-    (
-        "haresources-unknown-node",
-        "heartbeat",
-        {"one/haresources": [("one ", "one.example.com ")], "two/haresources": [("one ", "one.example.com ")]},
-        "example.com",
-    ),
-    ("cman-unknown-domain", "cman", {"cluster.conf": [('name="s">', 'name="s" domain="d">')]}, "domain"),
-    (
         "heartbeat-test-only-stonith",
         "heartbeat",
         {name: [("external/ipmi", "external/ssh")] for name in ("one/ha.cf",)},
@@ -870,32 +715,6 @@ DEFECTS = [
         },
         "order b",
     ),
-    ("corosync-invalid-config", "pacemaker", {"corosync.conf": [("nodeid: 2", "nodeid: 1")]}, "nodeid: 1"),
-    ("corosync-invalid-config", "pacemaker", {"corosync.conf": [("        ring1_addr: 10.1.2.2\n", "")]}, "node {"),
-    (
-        "corosync-invalid-config",
-        "pacemaker",
-        {"corosync.conf": [("two_node: 1", "two_node: 1\n    auto_tie_breaker: 1")]},
-        "auto_tie_breaker",
-    ),
-    (
-        "corosync-invalid-config",
-        "pacemaker",
-        {
-            "corosync.conf": [
-                ("two_node: 1", "last_man_standing: 1\n    device {\n    votes: 1\n    }"),
-                ("votes: 2", "votes: 3"),
-            ]
-        },
-        "last_man_standing",
-    ),
-    (
-        "corosync-invalid-config",
-        "pacemaker",
-        {"corosync.conf": [("two_node: 1", "device {\n    model: net\n    }")]},
-        "expected_votes",
-    ),
-    ("corosync-invalid-config", "gfs2", {"setup.sh": [("wait_for_all=1", "auto_tie_breaker=1")]}, "setup"),
     (
         "corosync-links-not-independent",
         "pacemaker",
@@ -944,12 +763,6 @@ DEFECTS = [
         "Stopped",
     ),
     (
-        "fence-device-not-monitored",
-        "pacemaker",
-        {"crm.txt": [("pcmk_host_list=two \\\n    op monitor interval=60s", "pcmk_host_list=two")]},
-        "fence-two",
-    ),
-    (
         "storage-only-fencing",
         "pacemaker",
         {
@@ -978,7 +791,7 @@ DEFECTS = [
     ),
     ("storage-constraint-missing", "drbd", {"crm.txt": [("ms:promote g:start", "g:start ms:promote")]}, "order"),
     ("colocation-not-mandatory", "drbd", {"crm.txt": [("on-drbd inf:", "on-drbd 500:")]}, "on-drbd"),
-    ("disk-mounted-twice", "gfs2", {"setup.sh": [("fstype=gfs2", "fstype=ext4")]}, "create fs"),
+    ("disk-mounted-twice", "gfs2", {"crm.txt": [("fstype=gfs2", "fstype=ext4")]}, "primitive fs"),
     (
         "disk-mounted-twice",
         "pacemaker",
@@ -1095,37 +908,7 @@ DEFECTS = [
         {f"lb{number}/keepalived.conf": [("advert_int 1", "advert_int 20")] for number in (1, 2)},
         "advert_int",
     ),
-    (
-        "haresources-syntax",
-        "heartbeat",
-        {f"{name}/haresources": [("sdb1::/srv", "sdb1:/srv")] for name in ("one", "two")},
-        "Filesystem",
-    ),
-    (
-        "cman-resource-nesting",
-        "cman",
-        {
-            "cluster.conf": [
-                (
-                    "</service>",
-                    (
-                        '\n<script name="shop" file="/etc/init.d/shop">\n<fs name="data" device="/dev/sdb1" '
-                        'mountpoint="/srv/shop" '
-                        'fstype="ext4"/>\n</script></service>'
-                    ),
-                )
-            ]
-        },
-        "<fs",
-    ),
-    (
-        "cman-resource-nesting",
-        "cman",
-        {"cluster.conf": [("<rm>", ('<rm><resources>\n<script name="shop" file="/etc/init.d/shop"/></resources>'))]},
-        "<script",
-    ),
     ("cman-fencing-late", "cman", {"cluster.conf": [('port="b"', 'port="b" action="on"')]}, 'port="b"'),
-    ("invalid-address-or-netmask", "pacemaker", {"corosync.conf": [("10.1.1.2", "10.1.1.256")]}, "256"),
     (
         "no-resource-stickiness",
         "pacemaker",

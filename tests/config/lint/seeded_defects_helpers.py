@@ -84,14 +84,14 @@ SEEDED_DEFECTS = [
     (
         "storage-constraint-missing",
         "05",
-        {"setup.sh": [("timeout=20s on-fail=fence --group locking", "timeout=20s on-fail=fence§")]},
+        {"crm.txt": [("locking dlm", "locking"), ("primitive dlm", "§primitive dlm")]},
     ),
     (
         "node-without-fence-device",
         "05",
         {
-            "setup.sh": [
-                ("username=ADMIN password=sm1", "username=ADMIN§ password=sm1"),
+            "crm.txt": [
+                ("primitive bmc1", "§primitive bmc1"),
                 ("pcmk_host_list=gamma3", "pcmk_host_list=gamma2"),
             ]
         },
@@ -108,16 +108,6 @@ SEEDED_DEFECTS = [
             "checks.conf": [("weight -60", "weight -60§")],
             **{f"lb{number}/keepalived.conf": [("    sync_group_tracking_weight\n", "")] for number in (1, 2)},
         },
-    ),
-    (
-        "keepalived-sync-group-single-member",
-        "09",
-        {"lb1/keepalived.conf": [("    group {", "    group {§"), ("        PUBLIC6\n", "")]},
-    ),
-    (
-        "heartbeat-misspelt-node",
-        "08",
-        {f"{name}/ha.cf": [("node\t\talpha", "node\t\talpha§"), ("node\t\tbeta\n", "")] for name in ("alpha", "beta")},
     ),
     ("token-short", "10", {"cluster.conf": [('token="21000"', 'token="210"§')]}),
     (
@@ -140,7 +130,7 @@ SEEDED_DEFECTS = [
         "01",
         {"crm.txt": [("list=alpha", "list=X§"), ("list=beta", "list=alpha¤"), ("list=X", "list=beta")]},
     ),
-    ("duplicate-vip", "04", {"nas-cluster.sh": [("ip=10.40.130.40", "ip=10.40.120.40§")]}),
+    ("duplicate-vip", "04", {"crm.txt": [("ip=10.40.130.40", "ip=10.40.120.40§")]}),
     ("undefined-node-attribute", "07", {"crm.txt": [("rack eq r12", "rack eq r21§")]}),
     ("undefined-node-attribute", "07", {"crm.txt": [("rack eq r12", "rak eq r12§")]}),
     (
@@ -161,30 +151,16 @@ SEEDED_DEFECTS = [
         },
     ),
     ("colocation-without-score", "06", {"cib.xml": [('score="2000" rsc="rsc_ip', '§rsc="rsc_ip')]}),
-    (
-        "agent-address-not-colocated",
-        "04",
-        {"nas-cluster.sh": [("source_host=10.40.120.40", "source_host=10.40.120.41§")]},
-    ),
-    ("agent-address-not-colocated", "04", {"nas-cluster.sh": [("\tnfs_shared", "\tnfs_ip=10.40.120.4 nfs_shared§")]}),
-    ("listens-on-wrong-address", "03", {"60-ha.cnf": [("0.0.0.0", "10.31.7.21§")]}),
-    ("listens-on-wrong-address", "09", {"haproxy.cfg": [("172.21.5.10:80", "172.21.5.19:80§")]}),
-    (
-        "haproxy-loopback-bind",
-        "09",
-        {
-            "haproxy.cfg": [
-                ("172.21.5.10:80 transparent", "127.0.0.1:80§"),
-                ("    bind [2001:db8:5::10]:80 transparent\n", ""),
-            ]
-        },
-    ),
     ("haproxy-nonlocal-bind", "09", {"haproxy.cfg": [("172.21.5.10:80 transparent", "172.21.5.10:80§")]}),
-    ("data-not-on-shared-storage", "04", {"nas-cluster.sh": [("infodir=/srv/nas/state", "infodir=/var/lib/nfs§")]}),
     (
         "data-not-on-shared-storage",
         "04",
-        {"nas-cluster.sh": [("\tdirectory=/srv/nas/projects", "\tdirectory=/srv/nas/project§")]},
+        {"crm.txt": [('/srv/nas/state" \\\n\top monitor interval=15', '/var/lib/nfs§" \\\n\top monitor interval=15')]},
+    ),
+    (
+        "data-not-on-shared-storage",
+        "04",
+        {"crm.txt": [('projects" fsid', 'project§" fsid')]},
     ),
     ("data-not-on-shared-storage", "03", {"60-ha.cnf": [("/var/lib/mysql-ha", "/var/lib/mysql§")]}),
     (
@@ -192,11 +168,11 @@ SEEDED_DEFECTS = [
         "02",
         {"postgresql.conf": [("directory = '/srv/pg/main'", "directory = '/var/pg'§")]},
     ),
-    ("duplicate-mount-point-or-fsid", "04", {"nas-cluster.sh": [("fsid=12", "fsid=11§")]}),
+    ("duplicate-mount-point-or-fsid", "04", {"crm.txt": [("fsid=12", "fsid=11§")]}),
     (
         "duplicate-mount-point-or-fsid",
         "04",
-        {"nas-cluster.sh": [('directory="/srv/nas/$fs"', 'directory="/srv/nas/home"§')]},
+        {"crm.txt": [('"/srv/nas/projects"', '"/srv/nas/home"'), ("vg_nas/projects", "vg_nas/projects§")]},
     ),
     ("wrong-volume-group-activated", "01", {"crm.txt": [("vgname=vg_web", "vgname=vg_www§")]}),
     (
@@ -239,19 +215,10 @@ SEEDED_DEFECTS = [
         "01",
         {"crm.txt": [("10.20.9.11", "10.20.9.1X§"), ("10.20.9.12", "10.20.9.11¤"), ("1X", "12")]},
     ),
-    ("fence-plug-mapped-twice", "04", {"nas-cluster.sh": [('nas2:4" pcmk_delay', 'nas2:3" §pcmk_delay')]}),
     (
-        "duplicate-operation",
-        "03",
-        {
-            "cib.xml": [
-                (
-                    '<op id="fs.data-stop"',
-                    ('<op id="again" name="monitor" interval="20s" timeout="40s"/>¤\n<op id="fs.data-stop"'),
-                ),
-                ('<op id="fs.data-monitor"', '§<op id="fs.data-monitor"'),
-            ]
-        },
+        "fence-plug-mapped-twice",
+        "04",
+        {"crm.txt": [('0s" pcmk_host_map="nas1:3;nas2:4', '0s" §pcmk_host_map="nas1:3;nas2:3')]},
     ),
     ("anti-colocated-with-storage", "02", {"crm.txt": [("inf: grp_pg ms", "-inf: grp_pg §ms")]}),
     ("colocation-reversed", "02", {"crm.txt": [("grp_pg ms_pgdata:Promoted", "§ms_pgdata:Promoted grp_pg")]}),
@@ -286,32 +253,12 @@ SEEDED_DEFECTS = [
             for number in (1, 2)
         },
     ),
-    (
-        "keepalived-preempt-delay-ignored",
-        "09",
-        {
-            "lb1/keepalived.conf": [
-                (
-                    "BACKUP\n    interface ens18\n    virtual_router_id 51",
-                    ("MASTER\n    preempt_delay 60§\n    interface ens18\n    virtual_router_id 51"),
-                )
-            ]
-        },
-    ),
-    (
-        "heartbeat-ping-targets-cluster",
-        "08",
-        {f"{name}/ha.cf": [("192.168.77.1\n", "192.168.77.50§\n")] for name in ("alpha", "beta")},
-    ),
-    ("heartbeat-auth-key-missing", "08", {f"{name}/authkeys": [("auth 2", "auth 1§")] for name in ("alpha", "beta")}),
     ("cman-incomplete-fencing-or-link", "10", {"cluster.conf": [('"ilo-gamma"/>', '"ilo-gama"/>§')]}),
     (
         "cman-incomplete-fencing-or-link",
         "10",
         {"cluster.conf": [('<altname name="gamma-hb2.example.com"/>', ""), ('nodeid="3"', '§nodeid="3"')]},
     ),
-    ("drbd-invalid-device-or-address", "02", {"drbd.d/pgdata.res": [("$", WAL.replace("7789; }", "7788; }§"))]}),
-    ("drbd-invalid-device-or-address", "02", {"drbd.d/pgdata.res": [("$", WAL.replace("drbd1;", "drbd0;§"))]}),
     (
         "drbd-split-brain-discards-writes",
         "02",
@@ -362,8 +309,8 @@ SEEDED_DEFECTS = [
         "01",
         {"crm.txt": [("location l-fence-alpha", REPLICAS.replace('beta"', 'bta"§'))]},
     ),
-    ("option-misspelt", "05", {"setup.sh": [("no-quorum-policy", "no-quorum-polcy§")]}),
-    ("option-misspelt", "05", {"setup.sh": [("=freeze", "=freez§")]}),
+    ("option-misspelt", "05", {"crm.txt": [("no-quorum-policy", "no-quorum-polcy§")]}),
+    ("option-misspelt", "05", {"crm.txt": [("=freeze", "=freez§")]}),
     ("option-misspelt", "01", {"crm.txt": [("failure-timeout", "failure-timout§")]}),
     ("option-misspelt", "01", {"crm.txt": [("failure-timeout", "failure_timeout§")]}),
     ("option-misspelt", "01", {"crm.txt": [("pcmk_delay_base", "§pcmk_delay_bas")]}),
@@ -377,78 +324,21 @@ SEEDED_DEFECTS = [
         "vip-starts-before-nfs-exports",
         "04",
         {
-            "nas-cluster.sh": [
-                ("nic=bond0.120", "nic=bond0.120 --before nas_exp_home"),
-                ("create nas_ip_office", "§create nas_ip_office"),
+            "crm.txt": [
+                ("nas_exp_home nas_exp_projects nas_ip_office", "nas_ip_office nas_exp_home nas_exp_projects"),
+                ("primitive nas_ip_office", "§primitive nas_ip_office"),
             ]
         },
     ),
     ("quorum-device-inside-cluster", "07", {"corosync.conf": [("10.50.1.9", "10.50.3.20§")]}),
-    ("corosync-invalid-config", "03", {"corosync.conf": [("ip_version: ipv4", "ip_version: ipv6§")]}),
-    ("lvs-address-not-a-vip", "09", {f"lb{number}/keepalived.conf": [("$", LVS)] for number in (1, 2)}),
-    (
-        "keepalived-sync-group-unknown-member",
-        "09",
-        {f"lb{number}/keepalived.conf": [("        PUBLIC6\n", "        PUBLIC7§\n")] for number in (1, 2)},
-    ),
-    ("lvm-settings", "01", {"lvm.conf": [("$", '# lvm.conf\nglobal {\n\tsystem_id_source = "none"§\n}\n')]}),
-    ("multipath-queues-forever", "03", {"multipath.conf": [("$", "defaults {\n\tno_path_retry queue§\n}\n")]}),
     ("mount-loses-writes", "01", {"crm.txt": [("noatime", "§noatime,nobarrier")]}),
     ("mount-loses-writes", "08", {f"{name}/haresources": [("rw,hard", "§rw,soft")] for name in ("alpha", "beta")}),
-    (
-        "quorum-disk-min-score-too-high",
-        "10",
-        {
-            "cluster.conf": [
-                (
-                    '<cman expected_votes="3"/>',
-                    '<cman expected_votes="5"/>\n'
-                    '§<quorumd votes="2" min_score="3"><heuristic program="ping -c1 10.0.0.1" score="1"/></quorumd>',
-                )
-            ]
-        },
-    ),
     ("consensus", "10", {"cluster.conf": [('consensus="26000"', '§consensus="20000"')]}),
-    (
-        "systemd-unit-managed-twice",
-        "07",
-        {
-            "crm.txt": [
-                ("primitive proxy", "¤primitive proxy"),
-                (
-                    "group forge data",
-                    (
-                        "primitive also systemd:nginx§ op start timeout=100s \\\n\top stop timeout=100s op monitor "
-                        "interval=15s "
-                        "timeout=100s\ngroup forge data"
-                    ),
-                ),
-            ]
-        },
-    ),
     (
         "haresources-duplicate-address",
         "08",
         {f"{name}/haresources": [("alpha 192.168.77.50", "alpha 192.168.77.11§")] for name in ("alpha", "beta")},
     ),
-    (
-        "nfs-mount-from-own-vip",
-        "08",
-        {
-            f"{name}/haresources": [("Filesystem::192.168.77.30", "Filesystem::192.168.77.50§")]
-            for name in ("alpha", "beta")
-        },
-    ),
-    ("keepalived-broken-check", "09", {"checks.conf": [("/check_haproxy.sh", "/chk_haproxy.sh§")]}),
-    (
-        "keepalived-broken-check",
-        "09",
-        {
-            "check_haproxy.sh": [("|| exit 1", "")],
-            "check_gateway.sh": [('exec ping -c 1 -W 1 -q "$1" >/dev/null 2>&1', "exit 0§")],
-        },
-    ),
-    ("keepalived-broken-check", "09", {"check_haproxy.sh": [(":8404", ":8405§")]}),
     ("haproxy-server-without-check", "09", {"haproxy.cfg": [("$", "\nbackend half\n    server a§\n    server b§\n")]}),
     ("cman-wrong-bmc", "10", {"cluster.conf": [("192.168.12.103", "§192.168.12.102")]}),
     (
@@ -505,7 +395,7 @@ SEEDED_DEFECTS = [
     (
         "order-against-colocation",
         "05",
-        {"setup.sh": [("start scratch-clone then spool-clone", "start spool-clone then scratch-clone§")]},
+        {"crm.txt": [("scratch-clone:start spool-clone:start", "spool-clone:start scratch-clone:start§")]},
     ),
     (
         "node-has-half-of-votes",
@@ -518,7 +408,6 @@ SEEDED_DEFECTS = [
         },
     ),
     ("no-failover-target", "01", {"crm.txt": [("\tstonith-enabled", "\tsymmetric-cluster=false §stonith-enabled")]}),
-    ("invalid-address-or-netmask", "01", {"crm.txt": [("cidr_netmask=24", "cidr_netmask=240§")]}),
     (
         "missing-timeout",
         "01",
@@ -546,8 +435,6 @@ SEEDED_DEFECTS = [
             ("mode: on", "mode: always§"),
         )
     ),
-    ("quorum-device-invalid-config", "07", {"corosync.conf": [("model: net", "model: disk§")]}),
-    ("quorum-device-invalid-config", "07", {"corosync.conf": [("net {", "net {§"), ("host: 10.50.1.9", "")]}),
     (
         "ping-unused",
         "01",
@@ -577,27 +464,6 @@ SEEDED_DEFECTS = [
         "01",
         {"crm.txt": [("location l-fence-alpha", "colocation c -inf: p-apache p-ip-www§\nlocation l-fence-alpha")]},
     ),
-    (
-        "fence-device-missing-parameter",
-        "01",
-        {
-            "crm.txt": [
-                ("lanplus=1 pcmk_host_list=beta", "§pcmk_host_list=beta"),
-                ("primitive fence-beta", "¤primitive fence-beta"),
-            ]
-        },
-    ),
-    (
-        "fence-device-missing-parameter",
-        "03",
-        {
-            "cib.xml": [
-                (f'<nvpair id="stonith.db{number}-params-ip" name="ip" value="10.31.99.2{number}"/>', "")
-                for number in (1, 2)
-            ]
-            + [('<primitive id="stonith.', '§<primitive id="stonith.')]
-        },
-    ),
     ("fence-device-bad-parameter", "01", {"crm.txt": [("pcmk_host_list=beta", "privlvl=user pcmk_host_list=beta§")]}),
     ("fence-device-bad-parameter", "01", {"crm.txt": [("ip=10.20.9.12", "ip=10.20.4.80§")]}),
     (
@@ -618,12 +484,6 @@ SEEDED_DEFECTS = [
         },
     ),
     (
-        "keepalived-broken-check",
-        "09",
-        {"checks.conf": [('"/etc/keepalived/check_haproxy.sh"', ('"killall -0 haproxy || exit 1"§'))]},
-    ),
-    ("corosync-invalid-config", "06", {"corosync.conf": [("nodeid: 2", "nodeid: 168430082§")]}),
-    (
         "corosync-incomplete",
         "06",
         {"corosync.conf": [("\tsecauth: on\n\tcrypto_hash: sha1\n", ""), ("aes256", "aes256§")]},
@@ -636,7 +496,6 @@ SEEDED_DEFECTS = [
             for name in ("alpha", "beta")
         },
     ),
-    ("invalid-address-or-netmask", "01", {"crm.txt": [("ip=10.20.4.80", "ip=10.20.4.80/24§")]}),
     ("option-misspelt", "01", {"crm.txt": [("\tstonith-enabled", "\tmigration-threshold=3§ stonith-enabled")]}),
     (
         "node-without-fence-device",
@@ -650,42 +509,11 @@ SEEDED_DEFECTS = [
     ),
     ("sbd-not-running", "01", {"crm.txt": [("\tstonith-enabled", "\tstonith-watchdog-timeout=10§ stonith-enabled")]}),
     (
-        "heartbeat-ipfail-incomplete",
-        "08",
-        {
-            f"{name}/ha.cf": [
-                ("respawn hacluster /usr/libexec/heartbeat/ipfail\n", ""),
-                ("192.168.77.1\n", "192.168.77.1§\n"),
-            ]
-            for name in ("alpha", "beta")
-        },
-    ),
-    (
-        "keepalived-broken-check",
-        "09",
-        {"checks.conf": [('"/etc/keepalived/check_haproxy.sh"', ('"systemctl restart haproxy"§'))]},
-    ),
-    (
-        "cman-unknown-domain",
-        "10",
-        {"cluster.conf": [('node name="gamma.example.com" priority="1"', 'node name="gamma" priority="1"§')]},
-    ),
-    (
-        "fence-device-missing-parameter",
-        "07",
-        {"crm.txt": [("primitive vcenter", "¤primitive vcenter"), ("ip=vcenter.example.net", "§")]},
-    ),
-    (
         "cman-incomplete-fencing-or-link",
         "10",
         {"cluster.conf": [('name="pdu1" port="1" action="off"', 'name="pdu1" action="off"§')]},
     ),
     ("cman-incomplete-fencing-or-link", "10", {"cluster.conf": [('"ilo-beta" agent="fence_ilo4"', '"ilo-beta"§')]}),
-    (
-        "drbd-invalid-device-or-address",
-        "02",
-        {"drbd.d/pgdata.res": [("address 172.20.20.2:7788;", ""), ("on db2 {", "on db2 {§")]},
-    ),
     (
         "keepalived-ineffective-weight",
         "09",
@@ -693,20 +521,8 @@ SEEDED_DEFECTS = [
     ),
     ("colocation-not-mandatory", "06", {"cib.xml": [('score="2000" rsc="rsc_ip', 'score="500" §rsc="rsc_ip')]}),
     ("fencing-delay-too-long", "01", {"crm.txt": [("pcmk_delay_base=8s", "pcmk_delay_base=8min§")]}),
-    ("invalid-address-or-netmask", "01", {"crm.txt": [("cidr_netmask=24", "cidr_netmask=2§")]}),
     ("sbd-watchdog-short", "06", {"sbd-dump.txt": [("(watchdog) : 20", "(watchdog) : 2§")]}),
-    (
-        "keepalived-unknown-keyword",
-        "09",
-        {
-            "lb1/keepalived.conf": [
-                ("advert_int 1\n    unicast_src_ip 172.21.5.11", "advrt_int 1§\n    unicast_src_ip 172.21.5.11")
-            ]
-        },
-    ),
-    ("drbd-syntax-error", "02", {"drbd.d/global_common.conf": [("c-max-rate 200M", "c-max-rat 200M§")]}),
-    ("haproxy-unknown-keyword", "09", {"haproxy.cfg": [("balance roundrobin", "balanse roundrobin§")]}),
-    ("option-misspelt", "04", {"nas-cluster.sh": [("nfs_no_notify", "nfs_no_notfy§")]}),
+    ("option-misspelt", "04", {"crm.txt": [("nfs_no_notify", "nfs_no_notfy§")]}),
     (
         "vip-not-colocated-with-service",
         "01",
@@ -725,7 +541,6 @@ SEEDED_DEFECTS = [
             ]
         },
     ),
-    ("harmful-node-setting", "06", {"sysconfig-sbd": [("SBD_OPTS=", "SBD_WATCHDOG=no§")]}),
     (
         "no-monitor",
         "01",
@@ -750,17 +565,6 @@ SEEDED_DEFECTS = [
             ]
         },
     ),
-    ("corosync-invalid-key-or-value", "06", {"corosync.conf": [("token: 5000", "tokn: 5000§")]}),
-    ("corosync-invalid-key-or-value", "06", {"corosync.conf": [("aes256", "aes265§")]}),
-    (
-        "corosync-link-number-invalid",
-        "06",
-        {
-            "corosync.conf": [
-                ("knet\n", ("knet\n\tinterface {\n\t\tlinknumber: 0\n\t}\n\tinterface {\n\t\tlinknumber: 0§\n\t}\n"))
-            ]
-        },
-    ),
     (
         "corosync-incomplete",
         "03",
@@ -771,19 +575,8 @@ SEEDED_DEFECTS = [
             ]
         },
     ),
-    ("harmful-node-setting", "01", {"logind.conf": [("$", "# logind.conf\nHandlePowerKey=poweroff§\n")]}),
-    ("harmful-node-setting", "05", {"dlm.conf": [("$", "# dlm.conf\nenable_fencing=0§\n")]}),
-    ("harmful-node-setting", "06", {"sysconfig-sbd": [("=always", "=allways§")]}),
-    ("nfs-server-settings", "04", {"nfs.conf": [("grace-time=20", "grace-time=300§")]}),
-    ("nfs-server-settings", "04", {"nfs.conf": [("threads=16", "host=10.40.120.1§")]}),
-    ("volume-group-at-boot", "01", {"lvm.conf": [("$", 'auto_activation_volume_list = [ "vg_web" ]§\n')]}),
     ("drbd-bad-option-value", "02", {"drbd.d/global_common.conf": [("on-io-error detach", "on-io-error pass_on§")]}),
     ("drbd-bad-option-value", "02", {"drbd.d/global_common.conf": [("resource-and-stonith", "resource-and-stonit§")]}),
-    (
-        "invalid-parameter-value",
-        "06",
-        {"cib.xml": [('name="AUTOMATED_REGISTER" value="true"', '§name="AUTOMATED_REGISTER" value="flase"')]},
-    ),
     (
         "vip-not-colocated-with-promoted",
         "06",
@@ -795,64 +588,11 @@ SEEDED_DEFECTS = [
             ]
         },
     ),
-    ("fencing-level-invalid", "04", {"nas-cluster.sh": [("add 1 nas1 ipmi-nas1", "add 1 nas1 ipmi-nas2§")]}),
+    ("fencing-level-invalid", "04", {"crm.txt": [("nas1: ipmi-nas1", "nas1: ipmi-nas2§")]}),
     (
         "constraint-unknown-reference",
         "04",
-        {
-            "nas-cluster.sh": [
-                ("pcs cluster verify", ("alias_pcs constraint location nas prefers nsa1=50§\npcs cluster verify"))
-            ]
-        },
-    ),
-    (
-        "resource-missing-from-group",
-        "01",
-        {"crm.txt": [("p-ip-www p-apache\n", "p-apache\n"), ("primitive p-ip", "§primitive p-ip")]},
-    ),
-    (
-        "resource-missing-from-group",
-        "01",
-        {"crm.txt": [("p-ip-www p-apache\n", "p-ip-www\n"), ("primitive p-ap", "§primitive p-ap")]},
-    ),
-    (
-        "resource-missing-from-group",
-        "01",
-        {"crm.txt": [("group g-web p-iscsi-www", "group g-web"), ("primitive p-iscsi", "§primitive p-iscsi")]},
-    ),
-    (
-        "resource-missing-from-group",
-        "07",
-        {"crm.txt": [("forge gitea", "forge"), ("primitive gitea", "§primitive gitea")]},
-    ),
-    ("agent-misspelt", "01", {"crm.txt": [("beta stonith:fence_ipmilan", "beta stonith:fence_impilan§")]}),
-    ("agent-misspelt", "05", {"setup.sh": [("systemd:nginx", "systemd:ngnix§")]}),
-    ("agent-misspelt", "08", {f"{name}/haresources": [("vsftpd", "vsfptd§")] for name in ("alpha", "beta")}),
-    ("invalid-score-or-duration", "01", {"crm.txt": [("migration-threshold=3", "migration-threshold=three§")]}),
-    ("invalid-score-or-duration", "01", {"crm.txt": [("stonith-timeout=90s", "stonith-timeout=90sc§")]}),
-    (
-        "volume-group-at-boot",
-        "01",
-        {
-            "crm.txt": [("mode=system_id", "mode=tagging")],
-            "lvm.conf": [("$", '# /etc/lvm/lvm.conf\nactivation {\n  volume_list = [ "root", "vg_web" ]§\n}\n')],
-        },
-    ),
-    (
-        "volume-group-at-boot",
-        "01",
-        {
-            "crm.txt": [("mode=system_id", "mode=tagging")],
-            "lvm.conf": [("$", "# /etc/lvm/lvm.conf\nactivation {§\n}\n")],
-        },
-    ),
-    *(
-        ("lvm-settings", "01", {"lvm.conf": [("$", f"# /etc/lvm/lvm.conf\ndevices {{\n{line}§\n}}\n")]})
-        for line in ('filter = [ "r|.*|" ]', 'extra_system_ids = [ "beta" ]')
-    ),
-    *(
-        ("listens-on-wrong-address", "08", {"vsftpd.conf": [("pasv_min", f"pasv_address={address}§\npasv_min")]})
-        for address in ("192.168.77.11", "192.168.77.199")
+        {"crm.txt": [("fencing_topology", "location home nas 50: nsa1§\nfencing_topology")]},
     ),
     (
         "data-not-on-shared-storage",
@@ -871,26 +611,6 @@ SEEDED_DEFECTS = [
         },
     ),
     (
-        "resource-missing-from-group",
-        "01",
-        {
-            "crm.txt": [
-                (
-                    "group g-web",
-                    "primitive ip2 IPaddr2 params ip=10.20.4.81 op monitor interval=10s timeout=20s§\ngroup g-web",
-                )
-            ]
-        },
-    ),
-    *(
-        ("address-at-boot", "01", {name: [("$", f"# /etc/{name}\n{line}§\n")]})
-        for name, line in (
-            ("ifcfg-eno1-0", "IPADDR=10.20.4.80"),
-            ("netplan.yaml", "addresses: [10.20.4.11/24, 10.20.4.80/24]"),
-            ("rc.local", "ip addr add 10.20.4.80/24 dev eno1"),
-        )
-    ),
-    (
         "data-not-on-shared-storage",
         "07",
         {"crm.txt": [("systemd:gitea", 'docker params run_opts="-v /srv/tea:/data"§')]},
@@ -907,37 +627,6 @@ SEEDED_DEFECTS = [
             ]
         },
     ),
-    (
-        "firewall-blocks-cluster-traffic",
-        "01",
-        {
-            "rules.v4": [
-                (
-                    "$",
-                    "*filter\n:INPUT DROP [0:0]§\n-A INPUT -i lo -j ACCEPT\n"
-                    "-A INPUT -p tcp --dport 22 -j ACCEPT\nCOMMIT\n",
-                )
-            ]
-        },
-    ),
-    (
-        "firewall-blocks-cluster-traffic",
-        "02",
-        {
-            "nftables.conf": [
-                (
-                    "$",
-                    "table inet f {\nchain in {\ntype filter hook input priority 0; "
-                    "policy drop;§\nct state established accept\nudp dport { 5404-5406 } accept\n}\n}\n",
-                )
-            ]
-        },
-    ),
-    (
-        "duplicate-node-identity",
-        "01",
-        {f"{node}/initiatorname.iscsi": [("$", "InitiatorName=iqn.2020-01.net.x:1§\n")] for node in ("alpha", "beta")},
-    ),
     *(
         ("harmful-option-value", "01", {"crm.txt": [("\tstonith-enabled", f"\t{option} §stonith-enabled")]})
         for option in ("cluster-recheck-interval=0", "cluster-recheck-interval=0min", "stonith-max-attempts=1")
@@ -950,32 +639,10 @@ SEEDED_DEFECTS = [
         {"postgresql.conf": [("$", "archive_command = 'gzip < %p > /var/lib/wal/%f.gz'§\n")]},
     ),
     (
-        "drbd-timeout-or-resync-rate",
-        "02",
-        {"drbd.d/global_common.conf": [("ping-timeout 10;", "ping-timeout 10;\ntimeout 100§;")]},
-    ),
-    ("drbd-timeout-or-resync-rate", "02", {"drbd.d/global_common.conf": [("c-max-rate 200M", "c-max-rate 200§")]}),
-    (
         "data-not-on-shared-storage",
         "02",
         {"postgresql.conf": [("$", "archive_command = 'test ! -f /var/lib/wal/%f && cp %p /var/lib/wal/%f'§\n")]},
     ),
-    (
-        "port-conflict",
-        "07",
-        {
-            "crm.txt": [
-                (
-                    "group forge data",
-                    "primitive web systemd:apache2 op start timeout=100s "
-                    "op stop timeout=100s op monitor interval=15s timeout=100s\ngroup forge data web",
-                )
-            ],
-            "nginx-forge.conf": [("listen 80;", "listen 80;¤")],
-            "ports.conf": [("$", "# /etc/apache2/ports.conf\nListen 80§\n")],
-        },
-    ),
-    ("proxy-backend-fixed-address", "07", {"nginx-forge.conf": [("127.0.0.1", "10.50.1.11§")]}),
     (
         "galera-two-node-no-arbitrator",
         "01",
@@ -996,16 +663,6 @@ SEEDED_DEFECTS = [
             "smb.conf": [("$", "# /etc/samba/smb.conf\n[global]\nprivate dir = /var/lib/samba/private§\n")],
         },
     ),
-    ("harmful-node-setting", "02", {"postgresql.conf": [("$", "recovery_target_timeline = 'current'§\n")]}),
-    (
-        "port-conflict",
-        "07",
-        {
-            "crm.txt": [("systemd:gitea", "systemd:tomcat9")],
-            "nginx-forge.conf": [("listen 80;", "listen 8005;¤"), (":3000", ":8080")],
-            "server.xml": [("$", '<Server port="8005" shutdown="SHUTDOWN">§\n<Connector port="8080"/>\n</Server>\n')],
-        },
-    ),
     (
         "harmful-option-value",
         "01",
@@ -1022,32 +679,6 @@ SEEDED_DEFECTS = [
         {"corosync.conf": [("token: 5000", "token: 500000§"), ("consensus: 6000", "consensus: 600000")]},
     ),
     ("sbd-disks", "06", {"sysconfig-sbd": [("sbd0c", "sbd0b§")]}),
-    *(
-        ("invalid-address-or-netmask", "01", {"crm.txt": [("params ip=10.20.4.80", f"params ip=10.20.4.{last}§")]})
-        for last in (0, 255)
-    ),
     ("drbd-bad-option-value", "02", {"drbd.d/pgdata.res": [("cram-hmac-alg", "ko-count 0;§ cram-hmac-alg")]}),
     ("drbd-hosts", "02", {"drbd.d/pgdata.res": [("172.20.20.2:7788;", "127.0.0.1:7788;§")]}),
-    (
-        "cman-harmful-value",
-        "10",
-        {"cluster.conf": [('"192.168.10.210/24" monitor_link="1"', '§"192.168.10.210/24" monitor_link="0"')]},
-    ),
-    *(
-        ("harmful-node-setting", "03", {"60-ha.cnf": [("$", f"{line}§\n")]})
-        for line in ("innodb_force_recovery = 4", "read_only = ON")
-    ),
-    (
-        "harmful-node-setting",
-        "05",
-        {"setup.sh": [("# job", "mkfs.gfs2 -p lock_nolock -j 3 -t render:scratch /dev/x§\n# job")]},
-    ),
-    (
-        "nfs-server-settings",
-        "04",
-        {
-            "nfs.conf": [("vers3=n", "vers3=n§")],
-            "fstab": [("$", "# /etc/fstab of the clients\n10.40.120.40:/srv/nas/home /home nfs vers=3,hard 0 0\n")],
-        },
-    ),
 ]

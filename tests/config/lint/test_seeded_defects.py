@@ -6,7 +6,8 @@ line that may be.
 
 import pytest
 
-from tests.config.clusters import apply_marked_changes, diagnose, load_case
+from tests.config.clusters import CASES, apply_marked_changes, diagnose
+from tests.config.field_helpers import input_files
 from tests.config.lint.seeded_defects_helpers import GALERA, PING, PROXY, REPLICAS, SAP, SEEDED_DEFECTS, TARGET
 
 #: {case: the changes that fix its own defects}
@@ -37,7 +38,7 @@ FIXES = {
         ]
     },
     "04-nfs-pair": {},
-    "05-gfs2-three": {"setup.sh": [("policy=stop", "policy=freeze"), ("clone scratch", "clone scratch interleave=1")]},
+    "05-gfs2-three": {"crm.txt": [("policy=stop", "policy=freeze"), ("meta ordered", "meta interleave=1 ordered")]},
     "06-hana-sbd": {"sbd-dump.txt": [("(msgwait)  : 10", "(msgwait)  : 40")]},
     "07-git-vmware": {"crm.txt": [("stonith-timeout=20s", "stonith-timeout=90s"), (" on-fail=ignore", "")]},
     "08-ftp-heartbeat": {
@@ -71,7 +72,6 @@ LOOKALIKES = [
             "server.xml": [("$", '<Server port="8005" shutdown="SHUTDOWN">\n<Connector port="8080"/>\n</Server>\n')],
         },
     ),
-    ("04", {"fstab": [("$", "# /etc/fstab\n10.9.9.9:/vol/iso /iso nfs vers=3,hard 0 0\n")]}),
     (
         "02",
         {
@@ -132,7 +132,8 @@ LOOKALIKES = [
 def seed_defect(number, changes):
     """Return the changed files, the locations that must be reported, and the locations that may be."""
     name = next(case_name for case_name in FIXES if case_name.startswith(number))
-    return apply_marked_changes({file.name: file.source.text for file in load_case(name).files}, FIXES[name], changes)
+    files = {file.name: file.source.text for file in input_files(CASES / name)}
+    return apply_marked_changes(files, FIXES[name], changes)
 
 
 @pytest.mark.parametrize("more", [PING, REPLICAS, TARGET, GALERA, SAP, PROXY])

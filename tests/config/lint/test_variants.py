@@ -67,17 +67,6 @@ DEFECT_VARIANTS = [
         {"corosync.conf": [("    two_node: 1\n", "    device {\n        model: net\n        votes: 1\n    }\n")]},
     ),
     (
-        "corosync-invalid-config",
-        "pacemaker",
-        {
-            "corosync.conf": [
-                ("    expected_votes: 2\n    two_node: 1\n", "    device {\n        model: net\n    }\n"),
-                ("nodeid: 1", "nodeid: 1\n        quorum_votes: 2"),
-            ]
-        },
-    ),
-    ("corosync-differs", "pacemaker", {"two/corosync.conf": [("", "totem {\n version: 2\n}\n")]}),
-    (
         "no-monitor",
         "pacemaker",
         {"crm.txt": [("op monitor interval=10s timeout=20s\n", "op monitor interval=10s timeout=20s enabled=false\n")]},
@@ -97,9 +86,9 @@ DEFECT_VARIANTS = [
         "clone-not-interleaved",
         "gfs2",
         {
-            "setup.sh": [
-                ("clone fs interleave=true", "clone fs"),
-                ("order start dlm-clone then fs-clone", "order set dlm-clone fs-clone"),
+            "crm.txt": [
+                ("fs meta interleave=true", "fs"),
+                ("dlm-clone fs-clone", "( dlm-clone ) ( fs-clone )"),
             ]
         },
     ),
@@ -127,7 +116,6 @@ DEFECT_VARIANTS = [
             ]
         },
     ),
-    ("haresources-differ", "heartbeat", {"two/ha.cf": [("deadtime 10", "deadtime 12")]}),
     ("expected-votes", "pacemaker", {"corosync.conf": [("nodeid: 1", "nodeid: 1\n        quorum_votes: 2")]}),
     ("sbd-msgwait", "sbd", {"dump.txt": [("(watchdog) : 10", "(watchdog) : 11")]}),
     ("drbd-not-fenced", "drbd", {"r0.res": [("fencing resource-and-stonith", "fencing dont-care")]}),
@@ -177,8 +165,6 @@ DEFECT_VARIANTS = [
         "pacemaker",
         {"crm.txt": [("group g vg fs ip web", "group g vg fs ip\ncolocation there inf: web g")]},
     ),
-    # pcs adds no timeout to an explicit operation, so the default applies.
-    ("short-timeout", "gfs2", {"setup.sh": [("pcs property", "pcs resource op defaults timeout=10s\npcs property")]}),
     # No failure reaches the threshold, not even a failed start.
     (
         "start-retried-forever",
@@ -415,9 +401,9 @@ LOOKALIKES = [
     (
         "gfs2",
         {
-            "setup.sh": [
-                ("clone fs interleave=true", "clone fs"),
-                ("order start dlm-clone then fs-clone", "order start dlm-clone then fs-clone kind=Optional"),
+            "crm.txt": [
+                ("fs meta interleave=true", "fs"),
+                ("Mandatory", "Optional"),
             ]
         },
     ),
@@ -497,39 +483,13 @@ LOOKALIKES = [
             ]
         },
     ),
-    ("gfs2", {"setup.sh": [("fstype=gfs2", "fstype=ext4 options=ro")]}),
-    ("gfs2", {"setup.sh": [("clone fs interleave=true", "clone fs\npcs resource defaults update interleave=true")]}),
+    ("gfs2", {"crm.txt": [("fstype=gfs2", "fstype=ext4 options=ro")]}),
+    ("gfs2", {"crm.txt": [("fs meta interleave=true", "fs\nrsc_defaults interleave=true")]}),
     ("keepalived", {"lb2/keepalived.conf": [("vrrp_instance V", "vrrp_instance W")]}),
     (
         "keepalived",
         {f"lb{number}/keepalived.conf": [("virtual_router_id 51", "virtual_router_id ${id}")] for number in (1, 2)},
     ),  # A placeholder that is filled in later.
-    # pcs 0.9 sets an rrp_mode for two rings.
-    (
-        "gfs2",
-        {
-            "setup.sh": [
-                (
-                    "cluster setup render a addr=10.1.1.1 addr=10.1.2.1 b addr=10.1.1.2 addr=10.1.2.2 \\\n"
-                    "    c addr=10.1.1.3 addr=10.1.2.3 quorum wait_for_all=1",
-                    "cluster setup --name render a,a2 b,b2 c,c2 --transport udpu",
-                )
-            ]
-        },
-    ),
-    # pcs adds the default monitors of an agent whose metadata is only on the real nodes.
-    (
-        "gfs2",
-        {
-            "setup.sh": [
-                (
-                    "pcs constraint colocation add fs",
-                    "pcs resource create ag ocf:vendor:ag name=x "
-                    "promotable notify=true\npcs constraint colocation add fs",
-                )
-            ]
-        },
-    ),
     # Diskless SBD sets have-watchdog itself, so a handwritten file does not have it.
     ("diskless", {"crm.txt": [("have-watchdog=true ", "")]}),
     # Only the first eight characters of a password count.
@@ -583,10 +543,10 @@ LOOKALIKES = [
     (
         "gfs2",
         {
-            "setup.sh": [
+            "crm.txt": [
                 (
-                    "pcs constraint colocation add fs",
-                    "pcs constraint order stop fs-clone then stop dlm-clone\npcs constraint colocation add fs",
+                    "colocation",
+                    "order stop Mandatory: fs-clone:stop dlm-clone:stop\ncolocation",
                 )
             ]
         },
@@ -750,73 +710,18 @@ def test_standby_until_reboot_is_reported():
     ] == ["cib.xml:4"]
 
 
-@pytest.mark.parametrize(
-    ("file", "text"),
-    [
-        (
-            "crm.sh",
-            "#!/bin/sh\ncrm configure <<END\n"
-            + "".join(f"{line}\n" for line in CRM.splitlines() if not line.startswith("node"))
-            + "END\ncrm node standby two\n",
-        ),
-        ("pcs.sh", "pcs resource create ip IPaddr2 ip=10.1.4.80 op monitor interval=10s\npcs node standby two\n"),
-    ],
-)
-def test_a_node_in_standby_may_be_listed_by_another_file(file, text):
+def test_a_node_in_standby_may_be_listed_by_another_file():
+    file, text = "crm.txt", CRM.replace("node 1: one\nnode 2: two\n", "") + "crm node standby two\n"
     diagnostics = diagnose({file: text, "corosync.conf": COROSYNC})
     assert [diagnostic.location for diagnostic in diagnostics if diagnostic.rule == "node-in-standby"] == [
         f"{file}:{len(text.splitlines())}"
     ]
 
 
-def test_pcs_09_options_set_to_0_are_off():
-    """auto_tie_breaker=0 does not affect two_node, and an SBD disk may be given as --device."""
-    text = (
-        "pcs cluster setup --name pair one,one-hb two,two-hb --wait_for_all=0 --auto_tie_breaker=0\n"
-        "pcs stonith sbd enable --device=/dev/sbd1\npcs stonith create sbd fence_sbd devices=/dev/sbd1 "
-        "pcmk_delay_max=15 op monitor interval=60s\npcs resource create ip IPaddr2 ip=10.1.4.80 op monitor "
-        "interval=10s\n"
-    )
-    diagnostics = [diagnostic for diagnostic in diagnose({"pcs.sh": text}) if not diagnostic.is_note]
-    assert [(diagnostic.rule, diagnostic.location) for diagnostic in diagnostics] == [("wait-for-all", "pcs.sh:1")]
-
-
-def test_a_shell_history_may_include_the_history_command():
-    text = (
-        "[root@one ~]# history | grep pcs\n  101  pcs cluster setup trio one two three\n"
-        "  102  pcs resource create ip IPaddr2 ip=10.1.4.80 op monitor interval=10s\n"
-    )
-    diagnostics = diagnose({"typed.txt": text})
-    assert [diagnostic.rule for diagnostic in diagnostics if not diagnostic.is_note] == ["fencing-off"]
-
-
 @pytest.mark.parametrize("when", ["", "2023-05-04 09:12:01 ", "04/05/23 09:12:01  "])
 def test_a_shell_history_may_have_timestamps(when):
-    text = (
-        f"  101  {when}pcs cluster setup trio one two three\n"
-        f"  102  {when}pcs resource create ip IPaddr2 ip=10.1.4.80 op monitor interval=10s\n"
-    )
-    assert any("fencing-off" in diagnostic.rule for diagnostic in diagnose({"typed.txt": text}))
     text = "".join(f"  101  {when}crm configure {line}\n" for line in CRM.replace(" \\\n", " ").splitlines())
     assert diagnose({"typed.txt": text, "corosync.conf": COROSYNC}) == []
-
-
-def test_a_script_may_build_host_maps_from_a_sourced_file():
-    script = """. ./ha.conf
-members() { printf '%s\\n' "${!HOSTS[@]}" | sort; }
-pcs cluster setup c $(for h in $(members); do IFS=, read -r a _ <<< "${HOSTS[$h]}"; echo "$h addr=$a"; done)
-while read -r h; do
-    IFS=, read -r _ plug <<< "${HOSTS[$h]}"
-    map="${map:+$map;}$h:$plug"
-done < <(members)
-pcs stonith create pdu fence_apc ip=10.1.9.9 pcmk_host_map="$map" pcmk_delay_base="one:8s;two:0s" op monitor interval=60
-pcs resource create ip IPaddr2 ip=10.1.4.80 op monitor interval=10s
-"""
-    table = "declare -A HOSTS=( [one]=10.1.1.1,3 [two]=10.1.1.2,4 )\n"
-    for text, rules in ((table, []), (table.replace("2,4", "2,3"), ["fence-plug-mapped-twice"])):
-        assert [
-            diagnostic.rule for diagnostic in diagnose({"ha.sh": script, "ha.conf": text}) if not diagnostic.is_note
-        ] == rules
 
 
 NODES = "".join(
@@ -834,15 +739,6 @@ def test_names_of_nodes_listed_by_address_are_inferred():
         },
     )
     assert [diagnostic.message for diagnostic in diagnose(files)] == []
-
-
-def test_a_parameter_with_an_unknown_variable_counts_as_set():
-    text = "pcs cluster setup trio one two three\npcs resource create ip IPaddr2 ip=$1 op monitor interval=9s\n"
-    text += "pcs resource create fs Filesystem device=/dev/$2 directory=/srv fstype=ext4 op monitor interval=9s\n"
-    assert "parameter-missing" not in [diagnostic.rule for diagnostic in diagnose({"pcs.sh": text})]
-    assert "fencing-off" in ", ".join(diagnostic.rule for diagnostic in diagnose({"pcs.sh": text}))
-    text += "if [ -e /etc/bmc ]; then\npcs stonith create f fence_ipmilan ip=10.1.9.1\nfi\n"
-    assert "fencing-off" not in ", ".join(diagnostic.rule for diagnostic in diagnose({"pcs.sh": text}))
 
 
 def test_the_vendors_hana_configuration_is_accepted():
@@ -970,16 +866,6 @@ def test_a_check_that_stops_keepalived_needs_no_weight():
     assert "keepalived-ineffective-weight" in {diagnostic.rule for diagnostic in diagnose(files)}
     files["lb1/check"] = files["lb2/check"] = "#!/bin/sh\npidof mysqld || systemctl stop keepalived\n"
     assert "keepalived-ineffective-weight" not in {diagnostic.rule for diagnostic in diagnose(files)}
-
-
-def test_a_check_of_the_floating_address_is_reported():
-    files = with_changes(
-        "keepalived",
-        {f"lb{number}/keepalived.conf": [("/bin/check", "/usr/bin/curl -f http://10.1.4.80/")] for number in (1, 2)},
-    )
-    assert "keepalived-check-targets-cluster" in {diagnostic.rule for diagnostic in diagnose(files)}
-    files = {name: text.replace("http://10.1.4.80/", "http://127.0.0.1/") for name, text in files.items()}
-    assert "keepalived-check-targets-cluster" not in {diagnostic.rule for diagnostic in diagnose(files)}
 
 
 def test_the_same_unit_in_two_services_is_in_both_of_them():

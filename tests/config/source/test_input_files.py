@@ -175,9 +175,7 @@ def test_script_extends_the_crm_configuration():
             [
                 Source("corosync.conf", COROSYNC),
                 Source("crm.txt", CRM),
-                Source(
-                    "more.sh", "#!/bin/sh\ncrm configure location never g -inf: two\ncrm node standby $(uname -n)\n"
-                ),
+                Source("more.sh", "#!/bin/sh\ncrm configure location never g -inf: two\ncrm node standby\n"),
             ]
         )
     )

@@ -15,7 +15,7 @@ from fenceline.config.source.input_files import classify_sources
 from fenceline.config.source.source_config import read_source_config
 from fenceline.config.source.tool_readers import read_with_crmsh, verification_errors
 from fenceline.config.source.tools import Tools, ToolsError
-from tests.config.clusters import COROSYNC, CRM, GFS
+from tests.config.clusters import COROSYNC, CRM
 from tests.config.source.tools_helpers import TOOLS, in_image
 
 
@@ -36,17 +36,15 @@ def input_files(**files):
 
 @pytest.mark.integration
 @in_image
-@pytest.mark.parametrize("files", [{"crm_txt": CRM, "corosync_conf": COROSYNC}, {"setup_sh": GFS}], ids=["crm", "pcs"])
-def test_tools_and_builtin_parsers_give_the_same_diagnostics(files):
+def test_crmsh_and_the_builtin_parser_give_the_same_diagnostics():
+    files = {"crm_txt": CRM, "corosync_conf": COROSYNC}
     results = [
         [(diagnostic.rule, diagnostic.locations) for diagnostic in run_rules(config, failover_budget(config).total)]
         for config in (
             read_source_config(
                 input_files(
                     **{
-                        name: text.replace("on-fail=fence", "on-fail=ignore").replace(
-                            " meta migration", " op stop timeout=5 meta migration"
-                        )
+                        name: text.replace(" meta migration", " op stop timeout=5 meta migration")
                         for name, text in files.items()
                     }
                 ),
@@ -120,24 +118,6 @@ def test_crmsh_warning_is_reported_and_the_resource_is_kept():
     )
 
 
-@pytest.mark.integration
-@in_image
-def test_outdated_pcs_command_is_reported_and_read():
-    config = read_source_config(input_files(setup_sh=GFS + "pcs resource create x ocf:heartbeat:Nosuch op\n"), TOOLS)
-    line = len(GFS.splitlines()) + 1
-    assert any(
-        location == f"setup.sh:{line}" and message.startswith("pcs refuses it") for location, message in config.outdated
-    )
-    project = make_project(
-        input_files(setup_sh=GFS + "pcs constraint colocation add fs-clone dlm-clone\n"), tools=TOOLS
-    )
-    assert not project.dispositions.all("left out")
-    assert any(
-        location == f"setup.sh:{line}" and "read as an older release read it" in message
-        for location, message in project.dispositions.all("kept")
-    )
-
-
 @in_image
 def test_schema_violation_is_reported_with_its_line():
     text = (
@@ -202,13 +182,9 @@ def test_offline_noise_of_crm_verify_is_ignored():
 
 @pytest.mark.integration
 @in_image
-def test_crmsh_reads_later_commands_of_a_script():
+def test_crmsh_reads_later_commands():
     """crmsh accepts each option and each resource only once."""
-    script = (
-        "#!/bin/sh\ncrm configure <<EOC\n"
-        + CRM
-        + ("EOC\ncrm configure property maintenance-mode=true\ncrm node standby two\ncrm resource stop web\n")
-    )
+    script = CRM + "crm configure property maintenance-mode=true\ncrm node standby two\ncrm resource stop web\n"
     lines = script.splitlines()
     config = read_source_config(input_files(setup_sh=script, corosync_conf=COROSYNC), TOOLS)
     assert config.unread == []

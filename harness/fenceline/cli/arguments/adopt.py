@@ -55,7 +55,7 @@ def add_accept(commands: Commands) -> None:
         lazy("acceptance", "adopt"),
         "create an acceptance test project that runs a cluster's own configuration",
         "FILES are the files of one cluster, folders of them, or an archive (crm report, sosreport): a CIB, crm shell\n"
-        "text or a script of pcs commands, with corosync.conf; ha.cf, haresources and authkeys of each node;\n"
+        "text or a list of pcs commands, with corosync.conf; ha.cf, haresources and authkeys of each node;\n"
         "keepalived.conf of each director; patroni.yml; or cluster.conf. You can add DRBD's and SBD's files, the\n"
         "output of `sbd dump`, application files whose first line is a comment with their path, and scripts that\n"
         "the other files refer to.\n"

@@ -11,14 +11,14 @@ from dataclasses import replace
 from fenceline.config.formats.ha_cf import runs_pacemaker
 from fenceline.config.formats.limits import resource_limits
 from fenceline.config.formats.source import Location, oversized_numbers_explained
+from fenceline.config.lint.budget import BUDGET_RULE
 from fenceline.config.lint.diagnostic import RULES, Diagnostic, run_rules
 from fenceline.config.lint.output import FORMATTERS
-from fenceline.config.lint.system.budget import BUDGET_RULE
 from fenceline.config.source.archives import read_sources
-from fenceline.config.source.extraction.secret_search import without_secrets
 from fenceline.config.source.failover_budget import DEFAULT_BUDGET_S, failover_budget
-from fenceline.config.source.input_files import InputFile, classify_unpacked, unread_messages
+from fenceline.config.source.input_files import InputFile, classify_unpacked, unread_messages, without_secrets
 from fenceline.config.source.source_config import IncompleteConfigError, SourceConfig, read_source_config
+from fenceline.config.source.tools import find_tools
 from fenceline.core.errors import FencelineError
 from fenceline.core.masking import mask, masked_errors
 from fenceline.core.terminal import one_line
@@ -70,11 +70,13 @@ def _rule_ids(values: Iterable[str]) -> set[str]:
 
 def _check(files: list[InputFile], ignored: set[str]) -> tuple[list[Diagnostic], list[str]]:
     """Return the diagnostics for ``files``, and a warning for each part of the cluster that could not be checked."""
-    sources = without_secrets([file.source for file in files])
-    files = [replace(file, source=source) for file, source in zip(files, sources, strict=True)]
-    warnings = unread_messages(sources)
+    files = without_secrets(files)
+    warnings = unread_messages(file.source for file in files)
+    tools = find_tools()
+    if tools is None:
+        warnings.append("the syntax is not checked, which needs a sandbox and `fenceline image build`")
     try:
-        config = read_source_config(files)
+        config = read_source_config(files, tools)
     except IncompleteConfigError as error:
         reason = " ".join(line.strip() for line in error.message.splitlines())
         warnings.append(f"the files are not a complete cluster, so only some rules apply: {reason}")

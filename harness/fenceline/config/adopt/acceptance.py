@@ -14,7 +14,7 @@ from pathlib import Path
 from typing import Any
 
 from fenceline.config.adopt.adopted_project import PRIVATE_REPORTS
-from fenceline.config.source.tool_readers import changed_cib
+from fenceline.config.source.pcs_commands import changed_cib
 from fenceline.config.source.tools import Tools
 from fenceline.core.errors import FencelineError
 from fenceline.core.interrupts import uninterrupted

@@ -26,15 +26,15 @@ from fenceline.config.formats.cib.view import short_name
 from fenceline.config.formats.names import identifier
 from fenceline.config.formats.patroni import parse_patroni
 from fenceline.config.formats.source import Location, oversized_numbers_explained
+from fenceline.config.lint.budget import BUDGET_RULE
 from fenceline.config.lint.diagnostic import Diagnostic, ranked_groups, run_rules
-from fenceline.config.lint.system.budget import BUDGET_RULE
-from fenceline.config.source.extraction.secret_search import without_secrets
-from fenceline.config.source.extraction.written_files import CIB_KINDS
 from fenceline.config.source.failover_budget import DEFAULT_BUDGET_S, Budget, failover_budget
+from fenceline.config.source.file_kinds import CIB_KINDS
 from fenceline.config.source.input_files import (
     NO_TEXT,
     InputFile,
     unread_messages,
+    without_secrets,
 )
 from fenceline.config.source.source_config import MembershipOnlyError, SourceConfig, read_source_config
 from fenceline.config.source.tool_readers import refusals, verification_errors
@@ -83,24 +83,18 @@ def make_project(
         name: The topology's name. The default is the cluster's name.
         explicit_budget: A failover budget such as "45s". The default is calculated from the configuration.
         forced_stubs: Ids of resources that get a stub (a dummy agent) even though their software could run.
-        tools: If given, they read crm text and pcs commands, and validate the generated files.
+        tools: If given, they read crm text, and validate the generated files.
         state: That of the running Pacemaker cluster. Its stopped resources and its bans then count as intended.
 
     Raises:
         FencelineError: If the files cannot be parsed, are incomplete, or describe a cluster that cannot run. The
             message has the location, and any diagnostics that could still be determined.
     """
-    sources = without_secrets([file.source for file in files])
+    masked = without_secrets(files)
+    sources = [file.source for file in masked]
     try:
         with oversized_numbers_explained(sources):
-            project = _adopt(
-                [replace(file, source=source) for file, source in zip(files, sources, strict=True)],
-                name,
-                explicit_budget,
-                forced_stubs,
-                tools,
-                state,
-            )
+            project = _adopt(masked, name, explicit_budget, forced_stubs, tools, state)
     except FencelineError as error:
         raise FencelineError("\n  ".join((error.message, *unread_messages(sources))), error.detail) from error
     for file in files:
@@ -166,8 +160,6 @@ def _build_project(
         dispositions.record(file_name, "left out", reason)
     for note in config.unread:
         dispositions.record(note.location, "left out", note.text)
-    for location, message in config.outdated:
-        dispositions.record(location, "kept", f"{message}: read as an older release read it")
     arguments = config, name or _cluster_name(config), explicit_budget, dispositions, forced_stubs
     if config.cib is not None or config.cluster_conf is not None:
         adoption = adopt_pacemaker(*arguments, diagnostics, state)

@@ -5,7 +5,7 @@ from __future__ import annotations
 import re
 from collections.abc import Iterable, Iterator, Sequence
 from contextlib import contextmanager
-from dataclasses import dataclass, field
+from dataclasses import dataclass
 from pathlib import PurePosixPath
 
 from fenceline.config.formats.limits import MAX_FILE_BYTES, MAX_LINES, MIB, Allowance, InputLimitError
@@ -75,16 +75,9 @@ class JoinedSource(Source):
 
 @dataclass(frozen=True, slots=True)
 class SplicedSource(Source):
-    """A text whose lines come from other locations, such as a file with its includes expanded.
-
-    Attributes:
-        locations: The original location of each line.
-        unknown: (line, variable name) for each value that is known only at run time, in a file that a script writes.
-            The text has ``$name`` there.
-    """
+    """A text whose lines come from other ``locations``, such as a file with its includes expanded."""
 
     locations: tuple[str, ...]
-    unknown: tuple[tuple[int, str], ...] = field(default=(), kw_only=True)
 
     def at(self, line: int) -> Location:
         """Return the original location of ``line``."""

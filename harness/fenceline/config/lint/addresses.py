@@ -11,20 +11,12 @@ from fenceline.config.formats.keepalived.vrrp import ADDRESS_BLOCKS
 from fenceline.config.source.source_config import SourceConfig, nodes_of
 
 IPV4_ADDRESS = re.compile(r"(?<![\w.])\d{1,3}(?:\.\d{1,3}){3}(?![\w.]*\d)")
-#: Directives that set an application's listen address.
-LISTEN_DIRECTIVE = re.compile(
-    r"^\s*(?:bind[-_]address|listen[-_]address(?:es)?|listen_addresses|listen(?:-on)?|"
-    r"bind(?:ip|addr)?|https?_port|network\.host|accept|slapd_services|inet_interfaces|"
-    r"<VirtualHost)\b\s*[=:]?(.*)$",
-    re.IGNORECASE,
-)
 #: For each kind of database, a pattern for its resource agents and systemd units.
 DATABASES = {
     "mysql": re.compile(r"mysqld?(@.*)?|mariadb(@.*)?|galera", re.IGNORECASE),
     "pgsql": re.compile(r"pgsql|postgres(ql)?.*", re.IGNORECASE),
     "postfix": re.compile(r"postfix(@.*)?"),
 }
-MAX_LABEL_LENGTH = 15  # The kernel's limit for an interface label.
 
 
 def address_resources(cib: Cib) -> dict[str, list[Primitive]]:
@@ -90,14 +82,6 @@ def node_addresses(config: SourceConfig) -> set[str]:
     return addresses | {
         arguments[1] for file in config.ha_cf for _, arguments in file.all("ucast") if len(arguments) > 1
     }
-
-
-def network_24(address: str) -> str:
-    """Return the /24 network that contains ``address``, or "" if it is not an IPv4 address."""
-    try:
-        return str(ipaddress.IPv4Network(f"{address}/24", strict=False))
-    except ValueError:
-        return ""
 
 
 def ipv4_network(text: str) -> ipaddress.IPv4Network | None:

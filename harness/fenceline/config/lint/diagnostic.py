@@ -41,8 +41,6 @@ SHOWN_BY_COLD_START = "all nodes lose their power, and one starts alone"
 #: For problems that the test cluster cannot reproduce, such as a difference between two nodes' files.
 SHOWN_BY_NOTHING = "no scenario: the test cluster does not reproduce it"
 
-#: Rules that report only that two files differ.
-_DIFFERENCE_RULES = ("file-copies-differ", "corosync-differs", "haresources-differ")
 _RULE_SEPARATOR = ", "
 
 Severity = Literal["error", "warning", "note"]
@@ -219,7 +217,7 @@ def run_rules(config: SourceConfig, budget: float, ignore: Collection[str] = ())
         for diagnostic in lint_rule(config, budget)
     ]
     diagnostics = _merge_by_locations(_merge_across_files(diagnostics))
-    diagnostics = _extend_to_copies(config, _drop_explained_differences(diagnostics))
+    diagnostics = _extend_to_copies(config, diagnostics)
     names = [file.name for file in config.files]
 
     def position(diagnostic: Diagnostic) -> tuple[int, int]:
@@ -272,21 +270,6 @@ def _merge_by_locations(diagnostics: Iterable[Diagnostic]) -> list[Diagnostic]:
             )
         )
     return list(merged.values())
-
-
-def _drop_explained_differences(diagnostics: list[Diagnostic]) -> list[Diagnostic]:
-    """Drop each "files differ" diagnostic at a line for which another rule reports the actual problem."""
-    explained = {
-        location
-        for diagnostic in diagnostics
-        if diagnostic.rule not in _DIFFERENCE_RULES
-        for location in diagnostic.locations
-    }
-    return [
-        diagnostic
-        for diagnostic in diagnostics
-        if diagnostic.rule not in _DIFFERENCE_RULES or explained.isdisjoint(diagnostic.locations)
-    ]
 
 
 def _extend_to_copies(config: SourceConfig, diagnostics: Iterable[Diagnostic]) -> list[Diagnostic]:

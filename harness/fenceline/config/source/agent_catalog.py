@@ -103,7 +103,6 @@ CLOUD_ADDRESS_AGENTS = {
 }
 #: The agent, units and init scripts of the kernel's NFS server.
 NFS_SERVERS = ("nfsserver", "nfs-server", "nfs-kernel-server", "nfs")
-LOCK_MANAGER_AGENTS = ("controld", "o2cb", "lvmlockd", "clvm", "clvmd")
 CLUSTER_FILESYSTEMS = ("gfs2", "ocfs2")
 #: The well-known port of each application.
 KNOWN_PORTS = {

@@ -1,6 +1,6 @@
 """Allow lists for the commands in input files that are passed to pcs and crmsh, and for names that become file names.
 
-Both tools can run agents, start shells and read files. They are given only the commands that edit a CIB.
+Both tools can run agents, start shells and read files. They are given only the commands that edit a configuration.
 """
 
 from __future__ import annotations
@@ -117,9 +117,12 @@ def check_names(source: Source, configuration: Element) -> None:
                 )
 
 
-def pcs_rejection_reason(words: Sequence[str]) -> str:
-    """Return why the arguments ``words`` may not be passed to pcs, or "" if they may."""
-    if len(words) < 2 or words[1] not in _PCS_COMMANDS.get(words[0], ()):
+def pcs_rejection_reason(words: Sequence[str], edits_corosync: bool = False) -> str:
+    """Return why the arguments ``words`` may not be passed to pcs, or "" if they may.
+
+    With ``edits_corosync``, the caller has checked the command, and only its options are checked here.
+    """
+    if not edits_corosync and (len(words) < 2 or words[1] not in _PCS_COMMANDS.get(words[0], ())):
         return f"the command {' '.join(words[:2])!r} is not on the allow list"
     for word in words:
         if word.startswith("-") and not _PCS_OPTION.fullmatch(word):

@@ -6,11 +6,13 @@ import re
 from dataclasses import dataclass
 from pathlib import PurePosixPath
 
-from fenceline.config.formats.shell.transcripts import HISTORY_PREFIX
+from fenceline.config.formats.commands import COMMAND_PREFIX
 from fenceline.config.formats.source import Source
 from fenceline.config.formats.xml_tree import parse_xml
 from fenceline.core.errors import FencelineError
 
+#: The kinds that hold a Pacemaker configuration.
+CIB_KINDS = ("cib", "crm", "pcs", "pcs config")
 #: Jinja and ERB placeholders.
 _TEMPLATE_MARK = re.compile(r"\{\{.*?\}\}|\{%.*?%\}|<%.*?%>")
 #: Go templates, which a script may pass to other tools: docker inspect -f '{{ .State }}'.
@@ -37,6 +39,8 @@ _TOOL_CALL = re.compile(
     r"\b(pcs|crm)\s+(?:-\S+\s+)*"
     r"(?:cluster|resource|stonith|property|constraint|quorum|node|configure)\b"
 )
+#: What precedes a command in a script. Such a script is recognised, so that its author can be advised.
+_IN_SCRIPT = r"[^\n#]*?(\b(do|then|else)\s|\b(ssh|docker|timeout)\s[^\n#]*?|[;{(&|])\s*(sudo\s+)?(/\S*/)?"
 #: Kinds with such weak patterns that an application's file may match them.
 _WEAK_KINDS = ("ha.cf", "haresources", "authkeys")
 #: Kinds whose lines start with ordinary English words.
@@ -139,9 +143,7 @@ _KINDS = (
         companions=_PACEMAKER_COMPANIONS,
         # A primitive, template or property statement: on its own, or after `crm configure` in a script or transcript.
         pattern=re.compile(
-            rf"^\s*({HISTORY_PREFIX}(?=(sudo\s+)?crm\s)|"
-            r"[^\n#]*?(\b(do|then|else)\s|[;{(&|])\s*(?=(sudo\s+)?(/\S*/)?crm\s))?"
-            r"(crm\([^)\n]*\)\w*#\s*)?(sudo\s+)?((/\S*/)?crm\s+(-F\s+)?conf?\w*\s+)?"
+            rf"^\s*(crm\([^)\n]*\)\w*#\s*|({_IN_SCRIPT}|{COMMAND_PREFIX})crm\s+(-F\s+)?conf?\w*\s+)?"
             r"((?<=configure )[\"']?\$[@*{]|(prim(itive)?|rsc_template)\s+\S+\s+\S+|"
             r"property\s+(\$id=\S+\s+)?(cib-bootstrap-options:|\w+-[\w-]+=))",
             re.MULTILINE,
@@ -149,15 +151,12 @@ _KINDS = (
     ),
     FileKind(
         name="pcs",
-        label="a script of pcs commands",
+        label="a list of pcs commands",
         precedence=2,
         defines_cluster=True,
         companions=_PACEMAKER_COMPANIONS,
-        # A pcs command, perhaps after a history number, a prompt, a wrapper such as ssh, or other shell syntax.
         pattern=re.compile(
-            rf"^\s*({HISTORY_PREFIX}|"
-            r"\[[^\]\n]*\][#$]\s*|[\w.@~:/-]*[#$]\s+|(ssh|docker|timeout)\s[^\n#]*?[\s'\"]|"
-            r"[^\n#]*?(\b(do|then|else)\s|[;{(&|])\s*)?(sudo\s+)?(/\S*/)?pcs\s+(-\S+\s+)?(\S+\s+)?"
+            rf"^\s*({_IN_SCRIPT}|{COMMAND_PREFIX})pcs\s+(-\S+\s+)?(\S+\s+)?"
             r"((cluster|resource|stonith|property|constraint|quorum|node)\b|[\"']?\$[@*{])",
             re.MULTILINE,
         ),

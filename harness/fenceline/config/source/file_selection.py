@@ -9,9 +9,7 @@ from dataclasses import replace
 from fenceline.config.formats.keepalived.preprocessor import expand_includes
 from fenceline.config.formats.source import join_sources
 from fenceline.config.formats.xml_tree import parse_xml
-from fenceline.config.source.extraction.sourced_files import inline_sourced_files
-from fenceline.config.source.extraction.written_files import CIB_KINDS
-from fenceline.config.source.file_kinds import is_script
+from fenceline.config.source.file_kinds import CIB_KINDS, is_script
 from fenceline.config.source.input_files import SERVICE_FILE, InputFile
 
 
@@ -19,7 +17,7 @@ def select_files(inputs: Sequence[InputFile]) -> tuple[list[InputFile], list[tup
     """Drop superseded files, and merge files that belong together.
 
     The newest CIB supersedes older CIBs, and crm text or pcs commands for the same cluster. Several crm or pcs files
-    are joined into one. Files that keepalived includes or a script sources are merged into their parent.
+    are joined into one. Files that keepalived includes are merged into their parent.
 
     Returns:
         The files to read, and (file name, reason) for each dropped file.
@@ -58,11 +56,6 @@ def select_files(inputs: Sequence[InputFile]) -> tuple[list[InputFile], list[tup
         for file in files
         if file not in keepalived_files or file.name in expanded
     ]
-    shell_sources = [file.source for file in files if file.kind in ("crm", "pcs")]
-    scripts, read_by = inline_sourced_files(shell_sources, [file.source for file in files if file.kind == SERVICE_FILE])
-    expanded = {source.name: source for source in scripts}
-    files = [replace(file, source=expanded.get(file.name, file.source)) for file in files if file.name not in read_by]
-    dropped += [(name, f"read as part of {parent}") for name, parent in read_by.items()]
     for kind in ("crm", "pcs"):
         of_kind = [file for file in files if file.kind == kind]
         if len(of_kind) > 1:

@@ -8,11 +8,12 @@ from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass, replace
 from pathlib import PurePosixPath
 
-from fenceline.config.formats.source import Source, SplicedSource
+from fenceline.config.formats.commands import SCRIPT_ADVICE
+from fenceline.config.formats.source import Source
 from fenceline.config.source.archives import NoText, read_sources
-from fenceline.config.source.extraction.written_files import CIB_KINDS, add_written_files
-from fenceline.config.source.file_kinds import FILE_KINDS, UnrecognisedError, detect_kind, is_cluster_file
+from fenceline.config.source.file_kinds import CIB_KINDS, FILE_KINDS, UnrecognisedError, detect_kind, is_cluster_file
 from fenceline.core.errors import FencelineError
+from fenceline.core.masking import Secrets
 
 _SBD_DUMP = re.compile(r"^==\s*Dumping header on disk ", re.MULTILINE)
 _SBD_SETTINGS = re.compile(r"^\s*SBD_[A-Z_]+=", re.MULTILINE)
@@ -22,7 +23,7 @@ _SOSREPORT = re.compile(r"sosreport-([A-Za-z][\w-]*?)(?:-\d.*)?$")
 #: For error messages: how to obtain a Pacemaker configuration.
 HOW_TO_GET_CIB = (
     "the CIB (cibadmin --query > cib.xml on one node, or /var/lib/pacemaker/cib/cib.xml from a stopped node), or crm "
-    "configure show > crm.txt, or the pcs commands (pcs cluster cib cib.xml)"
+    "configure show > crm.txt, or a list of pcs commands"
 )
 # The kinds of input file that do not define a cluster. See ``InputFile.kind``.
 SBD_DUMP = "sbd dump"
@@ -87,12 +88,19 @@ def classify_unpacked(sources: Sequence[Source], paths: Sequence[str]) -> list[I
     return classify_sources(_with_short_names(sources))
 
 
+def without_secrets(files: Sequence[InputFile]) -> list[InputFile]:
+    """Return ``files``, which belong to one cluster, with substitutes in the place of their secrets."""
+    secrets = Secrets([(file.name, file.source.text) for file in files])
+    return [replace(file, source=replace(file.source, text=secrets.substitute(file.source.text))) for file in files]
+
+
 def missing_services_message(names: Sequence[str]) -> str:
     """Return the error message for input files that do not define the cluster's services."""
     listed = ", ".join(names[:5]) + (f" and {len(names) - 5} more" if len(names) > 5 else "")
     return (
         f"the input has only {listed}: the definition of the cluster's services is missing. Give {HOW_TO_GET_CIB}; "
-        "or ha.cf and haresources; or each director's keepalived.conf; or patroni.yml; or cluster.conf"
+        "or ha.cf and haresources; or each director's keepalived.conf; or patroni.yml; or cluster.conf. "
+        f"If a script builds the cluster, {SCRIPT_ADVICE}"
     )
 
 
@@ -109,7 +117,7 @@ def classify_sources(sources: Sequence[Source]) -> list[InputFile]:
     """
     classified: list[tuple[Source, str]] = []
     first_error: FencelineError | None = None
-    for source in add_written_files(sources):
+    for source in sources:
         if isinstance(source, NoText):
             classified.append((source, NO_TEXT))
             continue
@@ -146,14 +154,6 @@ def classify_sources(sources: Sequence[Source]) -> list[InputFile]:
 
 
 def _detect_kind(source: Source) -> str:
-    # An incomplete file would get diagnostics that do not apply to the real one.
-    if isinstance(source, SplicedSource) and source.unknown:
-        number, name = source.unknown[0]
-        raise UnrecognisedError(
-            source.name,
-            f"written with a value that is known only on the node, {source.at(number)}: ${name}",
-            ": give the file as it is on a node",
-        )
     if _SBD_DUMP.search(source.text):
         return SBD_DUMP
     if _SBD_SETTINGS.search(source.text):

@@ -2,9 +2,8 @@
 
 from __future__ import annotations
 
-import functools
 import re
-from dataclasses import dataclass, field
+from dataclasses import dataclass
 
 from fenceline.config.formats.cib.builder import logical_lines
 from fenceline.config.formats.source import Location, Source
@@ -124,30 +123,3 @@ def sbd_headers_from_dump(source: Source) -> list[tuple[str, dict[str, LocatedVa
         elif headers and (match := re.match(r"Timeout \((\w+)\)\s*:\s*(\d+)", line)):
             headers[-1][1][match[1]] = LocatedValue(match[2], source.at(number))
     return headers
-
-
-@dataclass(frozen=True, slots=True)
-class IniFile:
-    """A parsed INI file.
-
-    Attributes:
-        options: {(section, key): (value, location)}.
-        sections: {section: location of its heading}.
-    """
-
-    file: InputFile
-    options: dict[tuple[str, str], tuple[str, str]] = field(default_factory=dict)
-    sections: dict[str, str] = field(default_factory=dict)
-
-
-@functools.lru_cache(maxsize=64)  # Many rules read the same file.
-def read_ini(file: InputFile) -> IniFile:
-    """Parse an INI file. Sections and keys are put in lower case, and a later value overrides an earlier one."""
-    ini, section = IniFile(file), ""
-    for number, line in enumerate(file.source.text.splitlines(), 1):
-        if match := re.match(r"\s*\[(.+?)\]", line):
-            section = match[1].lower()
-            ini.sections.setdefault(section, file.source.at(number))
-        elif match := re.match(r"\s*([^#;=\s][^=]*?)\s*=\s*(.*?)\s*(?:\s#.*)?$", line):
-            ini.options[section, " ".join(match[1].lower().split())] = match[2].strip("\"'"), file.source.at(number)
-    return ini

@@ -19,14 +19,12 @@ from fenceline.config.formats.crm.truncation import is_truncated
 from fenceline.config.formats.ha_cf import as_corosync_conf, runs_pacemaker
 from fenceline.config.formats.keepalived.preprocessor import INCLUDES, split_by_director
 from fenceline.config.formats.notes import Note, NoteCollector
-from fenceline.config.formats.pcs.config_output import parse_pcs_config
-from fenceline.config.formats.pcs.script import parse_pcs, pcs_calls
+from fenceline.config.formats.pcs_config import parse_pcs_config
 from fenceline.config.formats.source import Location, Source
 from fenceline.config.formats.xml_tree import Element, parse_xml
 from fenceline.config.source.allow_lists import check_names
 from fenceline.config.source.archives import NoText
-from fenceline.config.source.extraction.written_files import CIB_KINDS
-from fenceline.config.source.file_kinds import FILE_KINDS, tool_that_printed
+from fenceline.config.source.file_kinds import CIB_KINDS, FILE_KINDS, tool_that_printed
 from fenceline.config.source.file_selection import select_files
 from fenceline.config.source.inferred_members import infer_members
 from fenceline.config.source.input_files import (
@@ -48,8 +46,9 @@ from fenceline.config.source.line_files import (
     sbd_settings_from_pcs,
 )
 from fenceline.config.source.misspelled_node import correct_misspelled_node
-from fenceline.config.source.tool_readers import read_with_crmsh, read_with_pcs
-from fenceline.config.source.tools import Tools, ToolsError
+from fenceline.config.source.pcs_commands import PcsCommands
+from fenceline.config.source.tool_readers import read_with_crmsh
+from fenceline.config.source.tools import Tools, ToolsError, find_tools
 from fenceline.core.errors import FencelineError
 
 
@@ -87,6 +86,8 @@ class SourceConfig:
     """
 
     files: list[InputFile]
+    #: The guest image's tools, which then check the files' syntax.
+    tools: Tools | None = None
     cib: Cib | None = None
     #: (file name, reason) for each file that is not read, for example because another file supersedes it.
     skipped_files: list[tuple[str, str]] = field(default_factory=list)
@@ -94,8 +95,6 @@ class SourceConfig:
     unread: list[Note] = field(default_factory=list)
     #: (location, message) for statements that crmsh complained about but accepted.
     tool_warnings: list[tuple[str, str]] = field(default_factory=list)
-    #: (location, message) for commands that only an older pcs accepts. They are read as that release read them.
-    outdated: list[tuple[str, str]] = field(default_factory=list)
     #: The program that read the crm text or pcs commands, for the report.
     read_by: str = ""
     #: Where the member names were inferred from, if no file lists the members.
@@ -154,7 +153,7 @@ class SourceConfig:
 
     @property
     def unread_statements(self) -> dict[str, str]:
-        """{location: the input's text} for the crm statements and pcs commands in ``unread``."""
+        """{location: the input's text} for the statements in ``unread``."""
         statements = _statements(self.cib.source) if self.cib is not None and self.unread else {}
         return {note.location: statements[note.location] for note in self.unread if note.location in statements}
 
@@ -234,12 +233,13 @@ def read_source_config(files: Sequence[InputFile], tools: Tools | None = None) -
 
     Args:
         files: The result of ``read_input_files``.
-        tools: If given, crmsh and pcs read crm text and pcs commands. Otherwise Fenceline's built-in parsers do.
+        tools: If given, crmsh reads crm text. Otherwise Fenceline's built-in parser does. pcs commands are always read
+            by pcs.
 
     Raises:
         FencelineError: If a file cannot be parsed, the files belong to two clusters, or none defines the services.
     """
-    config = SourceConfig([file for file in files if file.kind != NO_TEXT])
+    config = SourceConfig([file for file in files if file.kind != NO_TEXT], tools)
     config.skipped_files += [(file.name, file.source.reason) for file in files if isinstance(file.source, NoText)]
     files, superseded = select_files(config.files)
     config.skipped_files += superseded
@@ -258,10 +258,10 @@ def read_source_config(files: Sequence[InputFile], tools: Tools | None = None) -
             f"{' and '.join(names)} belong to two different clusters ({' and '.join(clusters)}): give the files of "
             "one cluster"
         )
-    # Read the CIB last: unless a pcs script sets the cluster up, the nodes come from corosync.conf.
+    # Read the CIB last: unless pcs commands set the cluster up, the nodes come from corosync.conf.
     for file in sorted(files, key=lambda file: file.kind in CIB_KINDS):
         is_only_of_its_kind = [other.kind for other in files].count(file.kind) == 1
-        _read_file(config, file, tools, is_only_of_its_kind)
+        _read_file(config, file, is_only_of_its_kind)
     if config.cib is not None and config.ha_cf:
         _use_heartbeat_membership(config)
     if config.cib is not None and config.cluster_conf is not None:
@@ -280,7 +280,7 @@ def read_source_config(files: Sequence[InputFile], tools: Tools | None = None) -
     return config
 
 
-def _read_file(config: SourceConfig, file: InputFile, tools: Tools | None, is_only_of_its_kind: bool) -> None:
+def _read_file(config: SourceConfig, file: InputFile, is_only_of_its_kind: bool) -> None:
     source = file.source
     if file.kind in ("crm", "pcs", SERVICE_FILE):
         config.sbd_dump += sbd_headers_from_commands(source)
@@ -290,7 +290,7 @@ def _read_file(config: SourceConfig, file: InputFile, tools: Tools | None, is_on
             raise FencelineError(
                 f"{config.cib.source.name} and {source.name} are both Pacemaker configurations: give only one"
             )
-        config.cib = _read_cib(config, file, tools)
+        config.cib = _read_cib(config, file)
     elif file.kind == "corosync.conf":
         corosync = BlockFile(source, parse_corosync(source), file.node)
         if config.corosync is None or config.corosync.source.text == "":
@@ -335,7 +335,7 @@ def _use_heartbeat_membership(config: SourceConfig) -> None:
     config.ha_cf, config.haresources = [], []
 
 
-def _read_cib(config: SourceConfig, file: InputFile, tools: Tools | None) -> Cib:
+def _read_cib(config: SourceConfig, file: InputFile) -> Cib:
     if file.kind == "cib":
         root = upgrade_cib(parse_xml(file.source))
         configuration = root if root.tag == "configuration" else root.first("configuration")
@@ -356,76 +356,41 @@ def _read_cib(config: SourceConfig, file: InputFile, tools: Tools | None) -> Cib
             config.corosync = BlockFile(file.source, printed_corosync)
         config.unread += collector.notes
         return Cib(file.source, root, by_pcs=True)
-    if file.kind == "crm":
-        root, setup_corosync = parse_crm(collector, file.source, config.members), None
+    if file.kind == "pcs":
+        commands = PcsCommands(file.source, config.tools or find_tools(), collector)
+        if config.corosync is None and (setup := commands.corosync_conf()):
+            config.corosync = BlockFile(setup, parse_corosync(setup))
+        root = commands.configuration(config.members)
+        config.read_by = "pcs from the guest image"
+        config.unread += collector.notes
     else:
-        root, setup_corosync = parse_pcs(collector, file.source, members=config.members)
-        if setup_corosync is not None and config.corosync is None:
-            config.corosync = BlockFile(file.source, setup_corosync)
-    # `pcs stonith sbd enable` is read separately, as SBD's sysconfig settings.
-    statements = _statements(file.source)
-    notes = [note for note in collector.notes if not re.search(r"\bsbd\s+enable\b", statements.get(note.location, ""))]
-    check_names(file.source, root)
-    tool = "crmsh" if file.kind == "crm" else "pcs"
-    if tools is None:
-        config.read_by = (
-            f"the built-in parser, because {tool} needs the guest image and the sandbox (see `fenceline doctor`)"
-        )
-    else:
-        try:
-            root, notes = _read_with_tool(config, file, tools, root, notes)
-            config.read_by = f"{tool} from the guest image"
-        except ToolsError as error:
-            config.read_by = f"the built-in parser, because {tool} could not be run: {error}"
-    config.unread += notes
+        root = _read_crm(config, file.source)
     return Cib(file.source, root, by_pcs=file.kind == "pcs")
 
 
-def _read_with_tool(
-    config: SourceConfig, file: InputFile, tools: Tools, builtin_root: Element, notes: list[Note]
-) -> tuple[Element, list[Note]]:
-    """Read ``file`` with crmsh or pcs.
-
-    Args:
-        config: Receives the tool's warnings.
-        file: crm text or a pcs script.
-        tools: The tools of the guest image.
-        builtin_root: The result of the built-in parser. It is used if the tool rejects an outdated command.
-        notes: What the built-in parser could not read.
-
-    Returns:
-        The ``configuration`` element, and a note for each statement that was left out.
-
-    Raises:
-        ToolsError: If the tool could not be run, or could not be given the whole configuration.
-    """
-    if file.kind == "crm":
-        submitted_lines = {number for number, _ in extract_statements(file.source)}
-        reading = read_with_crmsh(tools, file.source, builtin_root, config.members)
-    else:
-        calls = pcs_calls(file.source)
-        submitted_lines = {call.line for call in calls if not call.is_setup_or_query}
-        reading = read_with_pcs(
-            tools,
-            file.source,
-            calls,
-            config.members or [node.get("uname") for block in builtin_root.all("nodes") for node in block.all("node")],
-            builtin_root,
-        )
-    unread = {note.location for note in notes}
-    for location, message in reading.withheld:
-        if location not in unread:  # The built-in parser understood it, so the tool's CIB would be incomplete.
-            raise ToolsError(f"{location}: {message}")
+def _read_crm(config: SourceConfig, source: Source) -> Element:
+    """Return the ``configuration`` element of crm text. ``config`` receives what was left out, and by which reader."""
+    collector = NoteCollector()
+    root = parse_crm(collector, source, config.members)
+    check_names(source, root)
+    notes = collector.notes
+    try:
+        if config.tools is None:
+            raise ToolsError("it needs the guest image and the sandbox (see `fenceline doctor`)")
+        reading = read_with_crmsh(config.tools, source, root, config.members)
+        for location, message in reading.withheld:
+            if location not in {note.location for note in notes}:  # crmsh's CIB would be incomplete
+                raise ToolsError(f"{location}: {message}")
+    except ToolsError as error:
+        config.read_by = f"the built-in parser, because crmsh could not be run: {error}"
+        config.unread += notes
+        return root
+    config.read_by = "crmsh from the guest image"
     config.tool_warnings += reading.warnings
-    unreadable = [
-        (location, message) for location, message in reading.refused if file.kind == "crm" or location in unread
-    ]
-    if len(unreadable) < len(reading.refused):
-        # An older release accepted these commands, and so does the built-in parser.
-        config.outdated += [refusal for refusal in reading.refused if refusal not in unreadable]
-        return builtin_root, notes
-    kept = [note for note in notes if note.location not in map(file.source.at, submitted_lines)]
-    return reading.root, [*kept, *(Note(Location.of(place), text) for place, text in (*unreadable, *reading.withheld))]
+    submitted = {source.at(number) for number, _ in extract_statements(source)}
+    config.unread += [note for note in notes if note.location not in submitted]
+    config.unread += [Note(Location.of(place), text) for place, text in (*reading.refused, *reading.withheld)]
+    return reading.root
 
 
 def _count_unnamed_members(config: SourceConfig) -> int:

@@ -1,28 +1,25 @@
-"""Offline reading of crm text by crmsh and of pcs commands by pcs, and validation by the products' checkers.
+"""Offline reading of crm text by crmsh, and validation by the products' checkers.
 
 Each element of the resulting CIB gets the number of the input line that it came from.
 """
 
 from __future__ import annotations
 
-import json
 import re
-import shlex
-from collections.abc import Collection, Iterable, Mapping, Sequence
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 
 from fenceline.config.formats.crm.statements import add_node_statements, extract_statements, merge_statements
-from fenceline.config.formats.pcs.script import PcsCall
 from fenceline.config.formats.source import Source
 from fenceline.config.formats.xml_tree import Element, parse_xml
-from fenceline.config.source.allow_lists import crm_rejection_reason, pcs_rejection_reason
+from fenceline.config.source.allow_lists import crm_rejection_reason
 from fenceline.config.source.tools import Tools, ToolsError
 from fenceline.core.errors import FencelineError
 
 _ERROR_PREFIX = re.compile(r"^ERROR: (\d+: )?")
 _COLOUR = re.compile(r"\x1b\[[0-9;]*m")
 #: Messages that the tools always print without a running cluster. They say nothing about the configuration.
-_OFFLINE_NOISE = re.compile(
+OFFLINE_NOISE = re.compile(
     r"got no meta-data|due to lack of quorum|is unclean|could not be read|Could not connect|"
     r"not installed|Validation for node existence|can be unfenced|"
     r"no STONITH resources|or disable STONITH|need STONITH|^\s*$|systemd|Cannot (access|get)|"
@@ -35,8 +32,6 @@ _REMOVED_PROPERTY = re.compile(
     r"""\s(expected-quorum-votes=("[^"]*"|\S*)|cluster-infrastructure=("""
     r""""[^"]*(openais|cman|heartbeat)[^"]*"|(openais|cman|heartbeat)(?=\s|$)))"""
 )
-#: The CIB sections whose line numbers are taken from the built-in parser.
-_SECTIONS_WITH_OPTIONS = ("crm_config", "resources", "rsc_defaults", "op_defaults")
 
 _CRM_SCRIPT = """\
 cibadmin --empty >/tmp/cib.xml
@@ -44,53 +39,11 @@ crm -F configure load replace crm.txt </dev/null >refused 2>&1
 echo $? >status
 cp /tmp/cib.xml cib.xml
 """
-_PCS_SCRIPT = """\
-cibadmin --empty | sed "s|<nodes/>|<nodes>$(cat nodes)</nodes>|" >/tmp/cib.xml
-python3 calls.py
-cp /tmp/cib.xml cib.xml
-"""
-#: Runs in the sandbox. For each pcs call it records [exit status, output, (id, value) of each new or changed element].
-_PCS_DRIVER = '''\
-"""Each call of pcs in a process of its own, forked from one that has it all imported."""
-import json, os, sys, xml.etree.ElementTree as ET
-from pcs import app
-CIB = "/tmp/cib.xml"
-def seen():
-    return {(one.get("id"), one.get("value", one.get("score", ""))) for one in ET.parse(CIB).iter() if one.get("id")}
-def call(words):
-    child = os.fork()
-    if not child:
-        out = os.open("/tmp/said", os.O_WRONLY | os.O_CREAT | os.O_TRUNC)
-        os.dup2(out, 1)
-        os.dup2(out, 2)
-        try:
-            app.main(["-f", CIB, *words])
-            code = 0
-        except SystemExit as end:
-            code = end.code if isinstance(end.code, int) else 1
-        except BaseException as error:
-            print(repr(error))
-            code = 1
-        sys.stdout.flush()
-        sys.stderr.flush()
-        os._exit(code)
-    return os.waitstatus_to_exitcode(os.waitpid(child, 0)[1]), open("/tmp/said").read()
-found, before = [], seen()
-for words in json.load(open("calls.json")):
-    code, said = call(words)
-    if code and "--force" not in words:
-        again, more = call([*words, "--force"])
-        code, said = (again, more) if not again else (code, said)
-    after = seen()
-    found.append([code, said, sorted(after - before)])
-    before = after
-json.dump(found, open("call_results.json", "w"))
-'''
 
 
 @dataclass(slots=True)
 class ToolReading:
-    """The result of reading a file with crmsh or pcs. Each list has (location, message) pairs.
+    """The result of reading a file with crmsh. Each list has (location, message) pairs.
 
     Attributes:
         root: The ``configuration`` element that the tool produced.
@@ -134,12 +87,12 @@ def read_with_crmsh(tools: Tools, source: Source, builtin_root: Element, members
         rejected = {
             number: line
             for line in errors
-            if not _OFFLINE_NOISE.search(line) and (number := _statement_line(line, submitted)) is not None
+            if not OFFLINE_NOISE.search(line) and (number := _statement_line(line, submitted)) is not None
         }
         refused += [
             (source.at(number), f"crmsh refuses it: {_ERROR_PREFIX.sub('', line)}") for number, line in rejected.items()
         ]
-        root = _parse_configuration(outputs.get("cib.xml", ""))
+        root = parse_configuration(outputs.get("cib.xml", ""))
         if root is not None and any(section.children for section in root.all("resources")):
             for pair in builtin_root.walk():  # Put removed properties back, so that the CIB view reports them.
                 if pair.tag == "nvpair" and _REMOVED_PROPERTY.match(f' {pair.get("name")}="{pair.get("value")}"'):
@@ -183,77 +136,8 @@ def _statement_line(error: str, submitted: list[tuple[int, str]]) -> int | None:
     return next((number for name in names for number, text in submitted if text.split()[1:2] == [name]), None)
 
 
-def read_with_pcs(
-    tools: Tools, source: Source, calls: list[PcsCall], members: list[str], builtin_root: Element
-) -> ToolReading:
-    """Read the ``calls`` of the script ``source`` with pcs, for a cluster of ``members``.
-
-    ``builtin_root`` is the result of the built-in parser, which has the line numbers.
-
-    Raises:
-        ToolsError: If pcs could not be run, or produced no configuration.
-    """
-    nodes = "".join(
-        f'<node id="{number}" uname="{name}"/>'
-        for number, name in enumerate(members, 1)
-        if re.fullmatch(r"[\w.:-]+", name)
-    )
-    cib_calls = [call for call in calls if not call.is_setup_or_query]
-    withheld = [
-        (source.at(call.line), f"not passed to pcs: {reason}")
-        for call in cib_calls
-        if (reason := pcs_rejection_reason(call.words))
-    ]
-    submitted = [call for call in cib_calls if not pcs_rejection_reason(call.words)]
-    outputs = tools.run(
-        _PCS_SCRIPT,
-        {"nodes": nodes, "calls.py": _PCS_DRIVER, "calls.json": json.dumps([list(call.words) for call in submitted])},
-    )
-    root = _parse_configuration(outputs.get("cib.xml", ""))
-    if root is None or "call_results.json" not in outputs:
-        raise ToolsError("pcs: " + (outputs["said"].strip()[-300:] or "it produced no configuration"))
-    lines: dict[str, int] = {}
-    refused = []
-    for call, (status, output, new_ids) in zip(submitted, json.loads(outputs["call_results.json"]), strict=True):
-        for name, _ in new_ids:
-            lines[name] = call.line
-        if status:
-            message = " ".join(
-                line.strip() for line in output.splitlines() if line.strip() and not _OFFLINE_NOISE.search(line)
-            )
-            message = (
-                "its syntax has changed" if message.startswith("Usage:") else message.removeprefix("Error: ")[:300]
-            )
-            refused.append((source.at(call.line), f"pcs refuses it: {message}"))
-
-    def set_lines(element: Element, line: int) -> None:
-        element.line = lines.get(element.get("id"), line)
-        for child in element.children:
-            set_lines(child, element.line)
-
-    known = {(element.tag, element.get("id")): element.line for element in builtin_root.walk() if element.get("id")}
-    set_lines(root, 1)
-    # A command may span several lines, and the built-in parser knows the line of each option. Constraints are skipped,
-    # because the two parsers give them different ids.
-    builtin_ids = {element.get("id") for element in builtin_root.walk()}
-    option_sections = [
-        Element(
-            section.tag,
-            {},
-            section.line,
-            [child for child in section.children if section.tag != "resources" or child.get("id") in builtin_ids],
-        )
-        for section in root.children
-        if section.tag in _SECTIONS_WITH_OPTIONS
-    ]
-    _copy_line_numbers(Element("configuration", {}, 1, option_sections), builtin_root, lines)
-    for element in root.walk():
-        if element.tag == "node":
-            element.line = next((line for (tag, _), line in known.items() if tag == "node"), 1)
-    return ToolReading(root, refused, withheld=withheld)
-
-
-def _parse_configuration(text: str) -> Element | None:
+def parse_configuration(text: str) -> Element | None:
+    """Return the ``configuration`` element of a CIB that a tool has written, or None if it has none."""
     try:
         return parse_xml(Source("cib.xml", text)).first("configuration") if text else None
     except FencelineError:
@@ -271,10 +155,10 @@ def _matching_key(element: Element) -> tuple[str, str]:
     return ({"master": "clone"}.get(element.tag, element.tag), name)
 
 
-def _copy_line_numbers(root: Element, builtin_root: Element, known_by_id: Collection[str] = ()) -> None:
+def _copy_line_numbers(root: Element, builtin_root: Element) -> None:
     """Give each element of ``root`` the line of its counterpart in ``builtin_root``.
 
-    An element without a counterpart keeps its line if its id is in ``known_by_id``, and otherwise gets its parent's.
+    An element without a counterpart gets its parent's.
     """
     by_id = {
         candidate.get("id"): candidate
@@ -307,7 +191,7 @@ def _copy_line_numbers(root: Element, builtin_root: Element, known_by_id: Collec
             lines = known.get(_matching_key(element), [])
             if lines:  # Use the lines in order, and the last one for all remaining elements.
                 element.line = lines.pop(0) if len(lines) > 1 else lines[0]
-            elif element.get("id") not in known_by_id:
+            else:
                 element.line = line
         for child in element.children:
             set_lines(child, element.line, known)
@@ -380,7 +264,7 @@ def verification_errors(tools: Tools, source: Source, root: Element, generated_c
                 errors.setdefault(source.name, f"Pacemaker's schema: {match[2]}")
         for line in outputs.get(f"{name}.verified", "").splitlines():
             message = re.sub(r"^\(\w+\)\s*", "", line).strip()
-            if not message.startswith(("error:", "warning:")) or _OFFLINE_NOISE.search(message):
+            if not message.startswith(("error:", "warning:")) or OFFLINE_NOISE.search(message):
                 continue
             number = next((lines[word] for word in re.findall(r"[\w.-]+", message) if word in lines), None)
             errors.setdefault(
@@ -388,26 +272,6 @@ def verification_errors(tools: Tools, source: Source, root: Element, generated_c
                 "crm_verify: " + re.sub(r"^(error|warning):\s*", "", message),
             )
     return list(errors.items())
-
-
-def changed_cib(tools: Tools, cib: str, commands: Iterable[str]) -> str:
-    """Return the XML text ``cib`` after the pcs ``commands``.
-
-    Raises:
-        FencelineError: If a command is not an allowed pcs command, or pcs refuses it.
-    """
-    try:
-        calls = [shlex.split(command)[1:] for command in commands]
-        if reason := next(filter(None, map(pcs_rejection_reason, calls)), ""):
-            raise ToolsError(reason)
-        script = "cp before.xml /tmp/cib.xml; python3 calls.py; cp /tmp/cib.xml cib.xml"
-        outputs = tools.run(script, {"before.xml": cib, "calls.py": _PCS_DRIVER, "calls.json": json.dumps(calls)})
-        for status, output, _ in json.loads(outputs["call_results.json"]):
-            if status:
-                raise ToolsError(" ".join(output.split())[:300])
-        return outputs["cib.xml"]
-    except (ToolsError, KeyError, ValueError) as error:
-        raise FencelineError(f"the recommended changes could not be applied to the copy: {error}") from error
 
 
 def refusals(tools: Tools, files: Mapping[str, str]) -> dict[str, str]:

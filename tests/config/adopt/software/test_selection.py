@@ -45,16 +45,20 @@ primitive queue systemd:queue op start timeout=60s \\
 group g vg fs ip web queue tariffd""",
 )
 UNIT = "[Service]\nExecStart=/opt/queue\nTimeoutStartSec=60\nTimeoutStopSec=5min\n"
-PAF = """\
-pcs cluster setup bill a addr=10.1.1.1 addr=10.1.2.1 b addr=10.1.1.2 addr=10.1.2.2 c addr=10.1.1.3 addr=10.1.2.3
-pcs stonith create vm fence_vmware_rest ip=10.1.9.9 pcmk_host_map="a:A;b:B;c:C" op monitor interval=60s
-pcs resource create db pgsqlms pgdata=/var/lib/pgsql/data op start timeout=60s op stop timeout=60s \\
-    op promote timeout=30s op demote timeout=120s op monitor interval=15s timeout=10s role=Promoted \\
-    op monitor interval=16s timeout=10s role=Unpromoted
-pcs resource promotable db notify=true
-pcs resource create ip IPaddr2 ip=10.1.4.80 op monitor interval=10s
-pcs constraint colocation add ip with promoted db-clone
-pcs constraint order promote db-clone then start ip symmetrical=false
+THREE_NODES = """\
+node a
+node b
+node c
+primitive vm stonith:fence_vmware_rest params ip=10.1.9.9 pcmk_host_map="a:A;b:B;c:C" op monitor interval=60s
+op_defaults timeout=300s
+"""
+PAF = f"""{THREE_NODES}\
+primitive db pgsqlms params pgdata=/var/lib/pgsql/data \\
+    op monitor interval=15s role=Promoted op monitor interval=16s role=Unpromoted
+clone db-clone db meta promotable=true notify=true
+primitive ip IPaddr2 params ip=10.1.4.80 op monitor interval=10s
+colocation with-db inf: ip db-clone:Promoted
+order after-db Mandatory: db-clone:promote ip:start symmetrical=false
 """
 CONF = "wal_level = replica\nport = 5432\nprimary_conninfo = 'host=10.1.4.80 port=5432 application_name=%s'\n"
 DRBD9 = """\
@@ -83,32 +87,22 @@ resource r0 {
     }
 }
 """
-MIRROR = (
-    PAF[: PAF.index("pcs resource")]
-    + """\
-pcs resource create drbd ocf:linbit:drbd drbd_resource=r0 op monitor interval=10 timeout=20 role=Promoted \\
-    op monitor interval=20 timeout=20 role=Unpromoted
-pcs resource promotable drbd notify=true clone-max=3
-pcs resource create fs Filesystem device=/dev/drbd0 directory=/srv/x fstype=xfs op monitor interval=20s
-pcs constraint colocation add fs with promoted drbd-clone
-pcs constraint order promote drbd-clone then start fs
+MIRROR = f"""{THREE_NODES}\
+primitive drbd ocf:linbit:drbd params drbd_resource=r0 \\
+    op monitor interval=10 role=Promoted op monitor interval=20 role=Unpromoted
+clone drbd-clone drbd meta promotable=true notify=true clone-max=3
+primitive fs Filesystem params device=/dev/drbd0 directory=/srv/x fstype=xfs op monitor interval=20s
+colocation on-drbd inf: fs drbd-clone:Promoted
+order after-drbd Mandatory: drbd-clone:promote fs:start
 """
-)
-ORACLE = """\
-pcs cluster setup ora a addr=10.1.1.1 addr=10.1.2.1 b addr=10.1.1.2 addr=10.1.2.2
-pcs stonith create vm fence_vmware_rest ip=10.1.9.9 pcmk_host_map="a:A;b:B" pcmk_delay_max=9s op monitor interval=60s
-pcs resource create vg LVM-activate vgname=ora vg_access_mode=system_id lvname=home --group oracl
-pcs resource create u1 Filesystem device=/dev/ora/home directory=/u01 fstype=xfs --group oracl
-pcs resource create ip IPaddr2 ip=10.1.4.80 --group oracl
-pcs resource create lsnr oralsnr sid=ORCL home=/u01/db listener=L_ORCL --group oracl
-pcs resource create db oracle sid=ORCL home=/u01/db op monitor interval=60s timeout=60s --group oracl
+ORACLE = f"""{THREE_NODES}\
+primitive vg LVM-activate params vgname=ora vg_access_mode=system_id lvname=home op monitor interval=30s
+primitive u1 Filesystem params device=/dev/ora/home directory=/u01 fstype=xfs op monitor interval=20s
+primitive ip IPaddr2 params ip=10.1.4.80 op monitor interval=10s
+primitive db oracle params sid=ORCL home=/u01/db op monitor interval=30s
+group oracl vg u1 ip db
 """
-LISTENER = """\
-L_ORCL = (DESCRIPTION =
-  (ADDRESS = (PROTOCOL = TCP)(HOST = 10.1.4.80)(PORT = 1521)))
-SID_LIST_L_ORCL = (SID_LIST =
-  (SID_DESC = (SID_NAME = ORCL)))
-"""
+SECOND_MOUNT = "primitive u2 Filesystem params device={} directory=/u02 fstype=xfs op monitor interval=20s§\ngroup"
 BUNDLE = """\
 <cib validate-with="pacemaker-3.4"><configuration><crm_config/>
 <nodes><node id="1" uname="a"/><node id="2" uname="b"/><node id="3" uname="c"/></nodes><resources>
@@ -177,12 +171,6 @@ location to-ers ascs rule 2000: runs_ers_HA1 eq 1
 colocation apart -5000: ers ascs
 """
 )
-DISKLESS = """\
-pcs cluster setup c a addr=10.1.1.1 addr=10.1.2.1 b addr=10.1.1.2 addr=10.1.2.2 c addr=10.1.1.3 addr=10.1.2.3
-pcs stonith sbd enable SBD_WATCHDOG_TIMEOUT=10
-pcs property set stonith-watchdog-timeout=20
-pcs resource create ip IPaddr2 ip=10.1.4.80
-"""
 HANA = (
     CRM[: CRM.index("primitive fs ")]
     + """\
@@ -203,14 +191,13 @@ location not-two fence-two -inf: two
 rsc_defaults resource-stickiness=100
 """
 )
-CTDB = (
+GALERA = (
     GFS
     + """\
-pcs resource create ctdb CTDB ctdb_recovery_lock=/srv/x/lock op monitor interval=10s
-pcs resource clone ctdb interleave=true
-pcs constraint order start fs-clone then ctdb-clone
-pcs constraint colocation add ctdb-clone with fs-clone
-pcs resource create gal galera wsrep_cluster_address=gcomm://a,b,c promotable promoted-max=3
+primitive gal galera params wsrep_cluster_address=gcomm://a,b,c \\
+    op start timeout=120 op stop timeout=120 op promote timeout=300 op demote timeout=120 \\
+    op monitor interval=20 timeout=30 op monitor interval=10 timeout=30 role=Promoted
+clone gal-clone gal meta promotable=true promoted-max=3
 """
 )
 DEVICE = """\
@@ -226,17 +213,17 @@ DEVICE = """\
 #: {name: the files of a cluster without defects}
 SOFTWARE = {
     "own": {"crm.txt": CUSTOM_AGENT, "tariffd": AGENT, "queue.service": UNIT},
-    "paf": {"paf.sh": PAF, **{f"{name}/postgresql.conf": CONF % name for name in "abc"}},
-    "drbd9": {"setup.sh": MIRROR, "r0.res": DRBD9},
-    "oracle": {"ora.sh": ORACLE, "listener.ora": LISTENER},
+    "paf": {"crm.txt": PAF, **{f"{name}/postgresql.conf": CONF % name for name in "abc"}},
+    "drbd9": {"crm.txt": MIRROR, "r0.res": DRBD9},
+    "oracle": {"crm.txt": ORACLE},
     "bundle": {"cib.xml": BUNDLE},
     "geo": {"crm.txt": GEO, "a/booth.conf": HANDLED, "b/booth.conf": HANDLED},
     "guests": {"crm.txt": GUESTS, "tell.sh": "#!/bin/sh\n# /usr/local/bin/tell.sh\ncurl http://ops.example.com\n"},
     "sap": {"crm.txt": SAP, "export.timer": TIMER, "export.service": "[Service]\nType=oneshot\nExecStart=/opt/x\n"},
-    "diskless": {"setup.sh": DISKLESS},
+    "diskless": CLEAN["diskless"],
     "hana": {"crm.txt": HANA, "corosync.conf": COROSYNC},
-    "ctdb": {
-        "setup.sh": CTDB,
+    "galera": {
+        "crm.txt": GALERA,
         "galera.cnf": "wsrep_cluster_address=gcomm://a,b,c\ninnodb_flush_log_at_trx_commit=0\n",
         "multipath.conf": "multipaths {\nmultipath {\nwwid 36000001\n}\nmultipath {\nwwid 36000002\n}\n}\n",
     },
@@ -249,58 +236,15 @@ SOFTWARE = {
 WRONG = [
     ("short-timeout", "own", {"crm.txt": [("start timeout=180s", "start timeout=60s§")]}),
     ("short-timeout", "own", {"crm.txt": [("stop timeout=300s", "stop timeout=100s§")]}),
-    ("custom-agent-parameter-mismatch", "own", {"crm.txt": [("params datadir", "params prot=7 datadir§")]}),
-    ("custom-agent-parameter-mismatch", "own", {"crm.txt": [("datadir=/srv/www/t", "port=7420§")]}),
-    ("custom-agent-wrong-exit-code", "own", {"tariffd": [("|| return $OCF_NOT_RUNNING", "|| return 1§")]}),
-    ("custom-agent-wrong-exit-code", "own", {"tariffd": [("&& return $OCF_SUCCESS", "&& return $OCF_ERR_GENERIC§")]}),
     ("data-not-on-shared-storage", "own", {"crm.txt": [("/srv/www/t", "/var/lib/t§")]}),
-    ("promotable-database-settings", "paf", {"paf.sh": [(" notify=true", "§")]}),
-    ("order-without-promote", "paf", {"paf.sh": [("order promote", "order start§")]}),
-    ("postgresql-application-name", "paf", {"b/postgresql.conf": [("name=b", "name=a§")]}),
-    ("postgresql-application-name", "paf", {"b/postgresql.conf": [(" application_name=b", "§")]}),
-    (
-        "postgresql-limits-differ",
-        "paf",
-        {
-            f"{name}/postgresql.conf": [("primary_c", f"max_connections = {most}\nprimary_c")]
-            for name, most in (("a", "300"), ("b", "100§"))
-        },
-    ),
+    ("promotable-database-settings", "paf", {"crm.txt": [(" notify=true", "§")]}),
+    ("order-without-promote", "paf", {"crm.txt": [("db-clone:promote", "db-clone:start§")]}),
     ("drbd-not-fenced", "drbd9", {"r0.res": [("quorum majority", "quorum off§")]}),
-    ("drbd-clone", "drbd9", {"setup.sh": [("clone-max=3", "clone-max=2§")]}),
-    ("listens-on-wrong-address", "oracle", {"listener.ora": [("10.1.4.80", "10.1.1.1§")]}),
-    ("volume-not-active", "oracle", {"ora.sh": [("lvname=home", "lvname=hoem§")]}),
-    (
-        "disk-mounted-twice",
-        "oracle",
-        {
-            "ora.sh": [
-                (
-                    "pcs resource create ip",
-                    (
-                        "pcs resource create u2 Filesystem device=/dev/ora/home directory=/u02 fstype=xfs --group "
-                        "oracl§\n"
-                        "pcs resource create ip"
-                    ),
-                )
-            ]
-        },
-    ),
-    (
-        "volume-not-active",
-        "oracle",
-        {
-            "ora.sh": [
-                (
-                    "pcs resource create ip",
-                    (
-                        "pcs resource create u2 Filesystem device=/dev/data/d directory=/u02 fstype=xfs --group "
-                        "oracl§\n"
-                        "pcs resource create ip"
-                    ),
-                )
-            ]
-        },
+    ("drbd-clone", "drbd9", {"crm.txt": [("clone-max=3", "clone-max=2§")]}),
+    ("volume-not-active", "oracle", {"crm.txt": [("lvname=home", "lvname=hoem§")]}),
+    *(
+        (rule, "oracle", {"crm.txt": [("u1 ip", "u1 u2 ip"), ("group", SECOND_MOUNT.format(device))]})
+        for rule, device in (("disk-mounted-twice", "/dev/ora/home"), ("volume-not-active", "/dev/data/d"))
     ),
     (
         "node-without-fence-device",
@@ -333,7 +277,6 @@ WRONG = [
         "bundle",
         {"cib.xml": [('value="unfencing"', 'value=""'), ('<primitive id="f"', '§<primitive id="f"')]},
     ),
-    ("vm-managed-twice", "guests", {"crm.txt": [("vm/2.xml", "vm/1.xml§")]}),
     ("parameter-missing", "guests", {"crm.txt": [("v2 @vm", "v2 @vms§")]}),
     ("parameter-missing", "guests", {"crm.txt": [(" directory=/srv/vm", "§")]}),
     (
@@ -353,12 +296,12 @@ WRONG = [
     ("fencing-level-invalid", "guests", {"crm.txt": [("attr:rack=b b", "attr:rack=c b§")]}),
     ("fencing-level-invalid", "guests", {"crm.txt": [("rack=a\nnode 3", "rack=b§\nnode 3")]}),
     ("undefined-node-attribute", "sap", {"crm.txt": [("ers_HA1", "ers_HA2§")]}),
-    ("sbd-watchdog-timeout", "diskless", {"setup.sh": [("timeout=20", "timeout=8§")]}),
+    ("sbd-watchdog-timeout", "diskless", {"crm.txt": [("watchdog-timeout=20", "watchdog-timeout=8§")]}),
     ("short-timeout", "hana", {"crm.txt": [("op start timeout=3600", "op start timeout=60§")]}),
     ("vip-colocated-with-unpromoted", "hana", {"crm.txt": [("db:Promoted", "db:Unpromoted§")]}),
     ("negative-stickiness", "hana", {"crm.txt": [("stickiness=100", "stickiness=-100§")]}),
-    ("galera-missing-members", "ctdb", {"galera.cnf": [("a,b,c", "a,b,d§")]}),
-    ("galera-missing-members", "ctdb", {"setup.sh": [("gcomm://a,b,c", "gcomm://a,b§")]}),
+    ("galera-missing-members", "galera", {"galera.cnf": [("a,b,c", "a,b,d§")]}),
+    ("galera-missing-members", "galera", {"crm.txt": [("gcomm://a,b,c", "gcomm://a,b§")]}),
     # a name that is misspelled in one place is reported once
     (
         "constraint-unknown-reference",
@@ -369,7 +312,7 @@ WRONG = [
     ("constraint-unknown-reference", "qdevice", {"crm.txt": [("not-one fence-one", "not-one fence-oen§")]}),
     ("node-names-differ", "qdevice", {"crm.txt": [("node 1: one", "node 1: oen§")]}),
     ("node-without-fence-device", "qdevice", {"crm.txt": [("host_list=one", "host_list=oen§")]}),
-    ("option-misspelt", "oracle", {"ora.sh": [("=system_id", "=systemid§")]}),
+    ("option-misspelt", "oracle", {"crm.txt": [("=system_id", "=systemid§")]}),
     ("corosync-incomplete", "qdevice", {"corosync.conf": [("ffsplit", "fsplit§")]}),
 ]
 
@@ -409,7 +352,7 @@ def test_seeded_defect_is_reported_at_its_line_by_only_its_rule(rule, name, chan
 
 
 def test_every_rule_has_a_seeded_defect():
-    in_test_runnable = {"budget-cannot-be-met", "keepalived-proxy-not-tracked"}
-    assert {defect[0] for defect in (*DEFECTS, *SEEDED_DEFECTS, *WRONG, *FIELD_DEFECTS)} | in_test_runnable == set(
+    tested_elsewhere = {"budget-cannot-be-met", "keepalived-proxy-not-tracked", "syntax"}
+    assert {defect[0] for defect in (*DEFECTS, *SEEDED_DEFECTS, *WRONG, *FIELD_DEFECTS)} | tested_elsewhere == set(
         RULES
     )

@@ -1,3 +1,3 @@
 findings:
-- - setup.sh:10
-- - setup.sh:31
+- - crm.txt:52
+- - crm.txt:39

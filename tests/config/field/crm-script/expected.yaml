@@ -1,4 +1,1 @@
-findings:
-- [setup-cluster.sh:25]
-says:
-- [setup-cluster.sh:29, left out, "depends on"]
+refused: ["setup-cluster.sh:", "only a shell can tell", "provision"]

@@ -1,3 +1,2 @@
 findings:
 - [d2/keepalived.conf:6, d1/keepalived.conf:15]
-- [d1/keepalived.conf:20, d1/keepalived.conf:45]

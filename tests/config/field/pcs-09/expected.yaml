@@ -1,5 +1,1 @@
-findings:
-- [cluster.sh:2]
-topology:
-  services.erp.domain.nodes: [lnx01, lnx02]
-  stack.token: 10.0
+refused: ["cluster.sh:2", "--name", "cibadmin --query"]

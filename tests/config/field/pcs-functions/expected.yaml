@@ -1,4 +1,1 @@
-findings:
-- [build.sh:43]
-topology:
-  services.mail.domain.nodes: [mx1, mx2, mx3]
+refused: ["build.sh:", "only a shell can tell", "provision", "cibadmin --query"]

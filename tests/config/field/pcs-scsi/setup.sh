@@ -1,7 +1,4 @@
-#!/bin/sh -e
-# two nodes, one shared LUN; fencing by reservations
-DISK=/dev/mapper/mpathdb
-pcs stonith create scsi-shooter fence_scsi pcmk_host_list="dba dbb" devices=$DISK meta provides=unfencing pcmk_reboot_action=off
+pcs stonith create scsi-shooter fence_scsi pcmk_host_list='dba dbb' devices=/dev/mapper/mpathdb meta provides=unfencing pcmk_reboot_action=off
 pcs property set stonith-enabled=true
 pcs resource create db-lvm LVM-activate vgname=vgdb vg_access_mode=system_id --group db
 pcs resource create db-fs Filesystem device=/dev/vgdb/data directory=/var/lib/mysql fstype=ext4 --group db

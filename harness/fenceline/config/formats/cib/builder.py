@@ -92,13 +92,6 @@ def remove_pairs(parent: Element, tag: str, names: Iterable[str]) -> None:
         block.children = [pair for pair in block.children if pair.get("name") not in removed]
 
 
-def set_pairs(parent: Element, tag: str, pairs: Pairs, line: int) -> None:
-    """Like ``add_pairs``, but an empty value removes the name, as in pcs."""
-    values = dict(pairs)
-    remove_pairs(parent, tag, values)
-    add_pairs(parent, tag, ((name, value) for name, value in values.items() if value), line)
-
-
 def add_agent(parent: Element, tag: str, name: str, agent: str, line: int) -> Element:
     """Add a primitive or template. ``agent`` is ``class:provider:type``, ``class:type``, or an ocf:heartbeat type."""
     fields = agent.split(":")

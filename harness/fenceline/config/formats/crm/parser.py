@@ -24,7 +24,6 @@ from fenceline.config.formats.cib.values import node_attribute_note
 from fenceline.config.formats.crm.clauses import SET_KEYWORDS, cib_score, parse_clauses, parse_value_set
 from fenceline.config.formats.crm.statements import add_node_statements, extract_statements
 from fenceline.config.formats.notes import NoteCollector
-from fenceline.config.formats.shell.other_tools import note_other_tools
 from fenceline.config.formats.source import Source
 from fenceline.config.formats.xml_tree import Element, parse_xml
 from fenceline.core.errors import FencelineError
@@ -56,7 +55,6 @@ def parse_crm(notes: NoteCollector, source: Source, members: Sequence[str] = ())
     # crm accepts statements in any order. Groups go first, because a clone may contain one.
     for line, text in sorted(deferred, key=lambda statement: not statement[1].startswith("group")):
         parser.statement(line, text)
-    note_other_tools(notes, source, "crm")
     return parser.builder.root
 
 

@@ -1,24 +1,19 @@
 """Extract the ``crm configure`` statements from a text.
 
-The text is the output of ``crm configure show``, a file of crm commands, or a shell script that calls crm with
-arguments, a here-document or a file that it writes.
+The text is the output of ``crm configure show``, input for crm, a list of calls of crm, or a copied session.
 """
 
 from __future__ import annotations
 
-import itertools
 import re
 import shlex
 from collections.abc import Sequence
 
 from fenceline.config.formats.cib.builder import logical_lines
+from fenceline.config.formats.commands import COMMAND_PREFIX, read_commands
 from fenceline.config.formats.crm.truncation import OPTION_STATEMENTS
 from fenceline.config.formats.notes import NoteCollector
-from fenceline.config.formats.shell.interpreter import interpret_script, show_unknown
-from fenceline.config.formats.shell.transcripts import HISTORY_PREFIX
-from fenceline.config.formats.shell.unknown_variables import drop_unknown_pairs
-from fenceline.config.formats.shell.variables import UNKNOWN, Status, is_known
-from fenceline.config.formats.source import JoinedSource, Source
+from fenceline.config.formats.source import Source
 
 #: Commands of the crm shell that do not describe the configuration.
 _SESSION_COMMANDS = (
@@ -45,14 +40,9 @@ _SESSION_COMMANDS = (
     "schema",
 )
 _OPTIONS_WITH_VALUE = ("-c", "-D", "--cib", "--display", "-H")
-#: A line of a script or a shell history that runs crm.
-_CRM_CALL = re.compile(rf"^\s*{HISTORY_PREFIX}?(?:sudo\s+(?:-\w+\s+)*)?(?:/\S*/)?crm\s", re.MULTILINE)
+_CRM_CALL = re.compile(rf"^\s*{COMMAND_PREFIX}crm\s", re.MULTILINE)
 #: The prompt of the crm shell, such as ``crm(live)configure#``.
 _PROMPT = re.compile(r"crm\([^)]*\)\w*#\s*")
-#: That prompt, or everything before ``configure`` in ``root@a# sudo crm configure ...``.
-_STATEMENT_PREFIX = re.compile(
-    r"crm\([^)]*\)\w*#\s*|(?:\S*[\w~\]:/ ]*[#$]\s+)?(?:sudo\s+)?(?:/\S*/)?crm\s+(?=conf?\w*\s)"
-)
 _STATEMENT_NAMES = (
     *("node", "primitive", "rsc_template", "group", "modgroup", "clone", "ms", "master", "bundle", "location"),
     *("colocation", "order", "property", "rsc_defaults", "op_defaults", "monitor", "alert", "fencing_topology"),
@@ -85,8 +75,6 @@ _STATE_COMMANDS = {
 }
 #: The last argument of ``crm resource maintenance``: do_maintenance in crmsh's ui_resource.py.
 _MAINTENANCE_VALUES = {"on": "true", "true": "true", "off": "false", "false": "false"}
-#: Statements that remain meaningful if one of their options is dropped.
-_WITH_PAIRS = ("primitive", "rsc_template", *OPTION_STATEMENTS)
 #: Commands of the resource level that create a constraint: (its id, given the resource and the node; its score).
 _MOVES = {
     "move": ("cli-prefer-{0}", "inf"),
@@ -95,50 +83,24 @@ _MOVES = {
 }
 
 
-def _is_shell_script(source: Source) -> bool:
-    """Return whether ``source`` is a shell script that calls crm, as opposed to input for crm."""
-    return source.text.startswith("#!") or bool(_CRM_CALL.search(source.text))
-
-
 def extract_statements(source: Source, notes: NoteCollector | None = None) -> list[tuple[int, str]]:
-    """Return (line, one-line text) for each statement in ``source``. Skipped commands are reported to ``notes``."""
-    if isinstance(source, JoinedSource) and len({_is_shell_script(part) for part in source.parts}) > 1:
-        combined, offset = [], 0  # a mix of crm output and scripts that call crm
-        for part in source.parts:
-            combined += [(offset + number, text) for number, text in extract_statements(part, notes)]
-            offset += len(part.text.splitlines())
-        return combined
-    collector = _StatementCollector(source, notes)
-    if not source.text.startswith("#!") and _PROMPT.search(source.text):
-        for number, text in logical_lines(source):  # a transcript of the crm shell, with its output
-            if _STATEMENT_PREFIX.match(text) or _STATEMENT.match(text):
-                collector.add_statement(number, _STATEMENT_PREFIX.sub("", text, count=1))
-        return collector.statements
-    if _is_shell_script(source):
-        interpret_script(source, collector)
-        # the script writes a file that is loaded by hand
-        if not collector.statements:
-            for lines in collector.files.values():
-                if any(_STATEMENT.match(line) for _, line in lines):
-                    collector.command(lines[0][0], ["crm", "configure"], lines)
-        for number, text in _statements_between_calls(source):
-            collector.add_statement(number, text)
-        return sorted(collector.statements, key=lambda statement: statement[0])
+    """Return (line, one-line text) for each statement in ``source``. Skipped commands are reported to ``notes``.
+
+    Raises:
+        FencelineError: If only a shell can tell how the text calls crm.
+    """
+    collector = _StatementCollector(source, notes or NoteCollector())
+    has_calls = source.text.startswith("#!") or _CRM_CALL.search(source.text)
+    is_mixed = has_calls or _PROMPT.search(source.text)
     for number, text in logical_lines(source):
-        match = _STATEMENT_PREFIX.match(text)
-        collector.add_statement(number, text[match.end() :] if match else text)
-    return collector.statements
-
-
-def _statements_between_calls(source: Source) -> list[tuple[int, str]]:
-    """Return the plain statements of a text that mixes the output of ``crm configure show`` with calls of crm."""
-    lines = logical_lines(source)
-    statements = [(number, text) for number, text in lines if _STATEMENT.match(text)]
-    # In a script, such a line may be part of a here-document or of a quoted argument.
-    is_script = source.text.startswith("#!") or any(
-        "<<" in text or text.count('"') % 2 or text.count("'") % 2 for _, text in lines
-    )
-    return statements if not is_script and any(text.startswith("primitive ") for _, text in statements) else []
+        if prompt := _PROMPT.match(text):
+            collector.add_statement(number, text[prompt.end() :])
+        elif not is_mixed or (_STATEMENT.match(text) and not text.startswith("set ")):  # a shell has `set` too
+            collector.add_statement(number, text)
+    if has_calls:
+        for command in read_commands(source, "crm", collector.notes):
+            collector.add_call(command.line, list(command.words))
+    return sorted(collector.statements, key=lambda statement: statement[0])
 
 
 def add_node_statements(statements: list[tuple[int, str]], members: Sequence[str]) -> list[tuple[int, str]]:
@@ -196,44 +158,22 @@ def merge_statements(statements: Sequence[tuple[int, str]]) -> list[tuple[int, s
 
 
 class _StatementCollector:
-    """A ``CommandHandler`` that collects the statements that a script passes to crm."""
+    """Collects the statements of one text."""
 
-    commands = frozenset({"crm"})
-
-    def __init__(self, source: Source, notes: NoteCollector | None) -> None:
-        self._source, self._notes = source, notes
-        self.files: dict[str, list[tuple[int, str]]] = {}
+    def __init__(self, source: Source, notes: NoteCollector) -> None:
+        self._source, self.notes = source, notes
         self.statements: list[tuple[int, str]] = []
 
-    def command(self, line: int, words: list[str], text: Sequence[tuple[int, str]]) -> Status:
-        """Handle one call of crm, including the commands on its standard input."""
-        words = _without_options(words[1:])
+    def add_call(self, line: int, words: list[str]) -> None:
+        """Record one call of crm with the arguments ``words``."""
+        words = _without_options(words)
         words[:1] = map(_full_level, words[:1])
-        if (
-            words[:1] == ["?"]  # the interpreter's form of `crm ... | grep NAME`
-            or words[:2] == ["configure", "show"]
-            or words[:2] in (["resource", "status"], ["resource", "show"])
-        ):
-            name = next((word for word in words[1 if words[0] == "?" else 2 :] if not word.startswith("-")), "")
-            exists = any(name in text.split()[1:2] for _, text in self.statements)
-            return Status.SUCCESS if exists or not name else Status.FAILURE
-        if words[:2] == ["configure", "load"] and (text or words[-1] in self.files):
-            text, words = text or self.files[words[-1]], ["configure"]
-        if words == ["configure", "edit"] and text:
-            words = ["configure"]  # the editor takes its standard input
-        if words in ([], ["configure"]):
-            for number, statement in _join_continuations(text):
-                self.add_statement(number, statement)
-        elif words[0] == "configure":
+        if words[:1] == ["configure"]:
             # The statement is either one quoted argument or many.
-            joined_statement = words[1] if len(words) == 2 and " " in words[1] else " ".join(map(_quote, words[1:]))
-            self.add_statement(line, joined_statement)
-        elif len(words) == 1 and words[0] in _STATE_COMMANDS:  # that level reads its commands from standard input
-            for number, command in _join_continuations(text):
-                self._add_level_command(number, [words[0], *command.split()])
-        else:
+            is_quoted = len(words) == 2 and " " in words[1]
+            self.add_statement(line, words[1] if is_quoted else " ".join(map(_quote, words[1:])))
+        elif len(words) > 1:
             self._add_level_command(line, words)
-        return Status.SUCCESS
 
     def _add_level_command(self, line: int, words: list[str]) -> None:
         """Record ``LEVEL COMMAND ARGUMENT...`` for any level but ``configure``."""
@@ -246,30 +186,18 @@ class _StatementCollector:
             self.add_statement(line, f"location {name.format(*words[2:])} {words[2]} {score}: {words[3]}")
         elif pair:
             names = [word for word in words[2:] if word not in ("reboot", "forever", "on", "true")]
-            known = [name for name in names if is_known(name)]
-            self.statements += [(line, f"crm {words[0]} {name} {pair}") for name in known]
-            if not known or known != names:
+            self.statements += [(line, f"crm {words[0]} {name} {pair}") for name in names]
+            if not names:
                 self._note(line, f"crm {' '.join(words[:2])}: not read: the node that it runs on is not known")
         elif not _QUERY.match(" ".join(words)):
             self._note(line, f"crm {' '.join(words[:4])}: not read")
 
     def add_statement(self, number: int, text: str) -> None:
         """Record one ``crm configure`` statement."""
-        # $id and $role are crm's own syntax, so restore them where the interpreter took them for shell variables.
-        text = UNKNOWN.sub(lambda match: f"${match[1]}" if match[1] in ("id", "role") else match[0], text)
         words = text.split()
         if not words or words[0].startswith("#"):
             return
-        if words[0] in _WITH_PAIRS:
-            text, dropped = drop_unknown_pairs(text)
-            for pair in dropped:
-                self._note(number, f"{' '.join(words[:2])}: {pair}: unknown variable: not read")
-        if not is_known(text):
-            self._note(
-                number,
-                f"{show_unknown(' '.join(words[:2]))}: the variable {UNKNOWN.findall(text)[0]} is not known: not read",
-            )
-        elif _full_level(words[0]) == "configure" and len(words) > 1:
+        if _full_level(words[0]) == "configure" and len(words) > 1:
             self.add_statement(number, text.partition(words[0])[2].strip())
         elif (statement := _completed(words[0], _STATEMENT_NAMES)) != words[0]:
             self.add_statement(number, text.replace(words[0], statement, 1))
@@ -280,19 +208,8 @@ class _StatementCollector:
         elif _full_level(words[0]) not in _SESSION_COMMANDS:
             self.statements.append((number, text))
 
-    def skipped(self, line: int, text: str, reason: str) -> None:
-        """Add a note for a skipped command, unless it is only a query.
-
-        Its advice "write it out" asks the user to replace the shell construct with plain crm commands.
-        """
-        words = text.split()
-        if not _QUERY.match(" ".join(words[words.index("crm") + 1 :] if "crm" in words else words)):
-            shown = itertools.takewhile(lambda word: "=" not in word and not word.startswith("-"), words[:6])
-            self._note(line, f"{' '.join(shown)} ...: not read: {reason}; write it out")
-
     def _note(self, number: int, text: str) -> None:
-        if self._notes is not None:
-            self._notes.note(self._source.at(number), text)
+        self.notes.note(self._source.at(number), text)
 
 
 def _completed(word: str, names: Sequence[str]) -> str:
@@ -314,18 +231,3 @@ def _without_options(words: list[str]) -> list[str]:
 def _quote(word: str) -> str:
     """Quote ``word`` as crm requires."""
     return f'"{word}"' if re.search(r"\s", word) or not word else word
-
-
-def _join_continuations(text: Sequence[tuple[int, str]]) -> list[tuple[int, str]]:
-    """Join continuation lines, and drop blank lines and comments."""
-    lines: list[tuple[int, str]] = []
-    is_continued = False
-    for number, line in text:
-        stripped = line.strip()
-        if is_continued:
-            continuation = stripped.removesuffix("\\").strip()
-            lines[-1] = (lines[-1][0], f"{lines[-1][1]} {continuation}")
-        elif stripped and not stripped.startswith("#"):
-            lines.append((number, stripped.removesuffix("\\").strip()))
-        is_continued = stripped.endswith("\\") and bool(lines)
-    return lines

@@ -4,41 +4,8 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from fenceline.config.lint.diagnostic import SHOWN_BY_NOTHING, SHOWN_BY_POWER_LOSS, Diagnostic, diagnostic_at, rule
+from fenceline.config.lint.diagnostic import SHOWN_BY_POWER_LOSS, Diagnostic, diagnostic_at, rule
 from fenceline.config.source.source_config import SourceConfig
-
-
-@rule("cman-unknown-domain", "Red Hat, Cluster Administration (RHEL 6), failover domains", SHOWN_BY_NOTHING)
-def cman_unknown_domain(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
-    """A service names an unknown failover domain, or a failover domain names an unknown node."""
-    if config.cluster_conf is None:
-        return
-    source, root = config.cluster_conf
-    domains = {element.get("name"): element for element in root.walk() if element.tag == "failoverdomain"}
-    for element in root.walk():
-        if element.tag in ("service", "vm") and element.get("domain") and element.get("domain") not in domains:
-            yield diagnostic_at(
-                source.at(element.line),
-                message=(
-                    f"{element.get('name')}: there is no failover domain {element.get('domain')} (defined: "
-                    f"{', '.join(domains) or 'none'}): the service prefers no node and may run on any"
-                ),
-            )
-    known = {element.get("name") for element in root.walk() if element.tag == "clusternode"}
-    if not known:
-        return
-    for element in domains.values():
-        if element.get("restricted") == "1":
-            continue  # cman-single-node-domain checks restricted domains
-        for node in element.all("failoverdomainnode"):
-            if node.get("name") not in known:
-                yield diagnostic_at(
-                    source.at(node.line),
-                    message=(
-                        f"{element.get('name')}: there is no node {node.get('name')} (nodes: "
-                        f"{', '.join(sorted(known))}): the preference has no effect"
-                    ),
-                )
 
 
 @rule(

@@ -9,7 +9,6 @@ from fenceline.config.formats.cib.values import parse_seconds
 from fenceline.config.formats.xml_tree import Element
 from fenceline.config.lint.diagnostic import (
     SHOWN_BY_COLD_START,
-    SHOWN_BY_NOTHING,
     SHOWN_BY_PARTITION,
     SHOWN_BY_POWER_LOSS,
     Diagnostic,
@@ -108,45 +107,6 @@ def check_fencing_delay(config: SourceConfig, _budget: float) -> Iterator[Diagno
                     "fence each other"
                 ),
             )
-
-
-@rule(
-    "cman-dual-power-supply-order",
-    "Red Hat, Cluster Administration (RHEL 6), dual power supplies: all outlets off, then all on",
-    SHOWN_BY_NOTHING,
-)
-def check_redundant_power_supplies(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
-    """The redundant power supplies of a node are switched one after the other, so the node never loses power."""
-    if config.cluster_conf is None:
-        return
-    source, root = config.cluster_conf
-    definitions = {element.get("name"): element for element in root.walk() if element.tag == "fencedevice"}
-    for method in (element for element in root.walk() if element.tag == "method"):
-        outlets: dict[tuple[str, str], list[Element]] = {}
-        for device in method.all("device"):
-            if device.get("name") in definitions and is_pdu(definitions[device.get("name")].get("agent")):
-                outlets.setdefault((device.get("name"), device.get("port") or device.get("plug")), []).append(device)
-        devices = [device for outlet_devices in outlets.values() for device in outlet_devices]
-        actions = [
-            _fence_action(device, definitions[device.get("name")])
-            for device in sorted(devices, key=lambda device: device.line)
-        ]
-        off_count = actions.count("off")
-        all_off = off_count >= len({name for name, _ in outlets}) and actions[:off_count] == ["off"] * off_count
-        if len(outlets) > 1 and not all_off:
-            yield diagnostic_at(
-                *(source.at(device.line) for device in devices),
-                message=(
-                    f"the outlets {', '.join(' '.join(outlet) for outlet in outlets)} of a node are switched one "
-                    "after the other: one supply is always on, so the node keeps running although it counts as "
-                    "fenced"
-                ),
-            )
-
-
-def _fence_action(device: Element, definition: Element) -> str:
-    actions = (element.get(attribute) for element in (device, definition) for attribute in ("action", "option"))
-    return next(filter(None, actions), "reboot").lower()
 
 
 @rule(

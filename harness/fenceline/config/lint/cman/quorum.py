@@ -42,26 +42,6 @@ def cman_two_node(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
         )
 
 
-@rule("quorum-disk-min-score-too-high", "qdisk(5): min_score, heuristic", SHOWN_BY_PARTITION)
-def check_min_score(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
-    """The heuristics of a quorum disk cannot reach min_score."""
-    if config.cluster_conf is None:
-        return
-    source, root = config.cluster_conf
-    for quorumd in root.all("quorumd"):
-        scores = [heuristic.get("score", "1") for heuristic in quorumd.all("heuristic")]
-        min_score = quorumd.get("min_score")
-        are_numbers = all(text.isdecimal() for text in (min_score, *scores))
-        if scores and are_numbers and int(min_score) > sum(map(int, scores)):
-            yield diagnostic_at(
-                source.at(quorumd.line),
-                message=(
-                    f"min_score is {min_score}, but the heuristics add up to {sum(map(int, scores))}: no node ever "
-                    "gets the quorum disk's votes"
-                ),
-            )
-
-
 @rule("quorum-disk-slower-than-token", "qdisk(5), Quorum Disk Timings", SHOWN_BY_PARTITION)
 def check_token_timeout(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """The token timeout is shorter than the time that the quorum disk needs to decide."""

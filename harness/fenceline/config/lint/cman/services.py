@@ -4,9 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from fenceline.config.formats.cluster_conf import shared_resources
 from fenceline.config.lint.diagnostic import RULES, SHOWN_BY_KILL, SHOWN_BY_POWER_LOSS, Diagnostic, diagnostic_at, rule
-from fenceline.config.lint.group_rules import run_group_rules
 from fenceline.config.source.equivalent_cib import with_cluster_conf_cib
 from fenceline.config.source.source_config import SourceConfig
 from fenceline.model import booleans
@@ -20,6 +18,7 @@ _CIB_RULES = (
     "fence-targets-swapped",
     "wrong-volume-group-activated",
     "order-cycle",
+    "data-not-on-shared-storage",
 )
 
 
@@ -43,27 +42,6 @@ def cman_services(config: SourceConfig, budget: float) -> Iterator[Diagnostic]:
                 for diagnostic in RULES[name](translated, budget)
                 if name != "fence-targets-swapped" or not wrong_bmc_locations
             )
-        yield from run_group_rules(translated, budget)
-
-
-@rule("cman-unknown-resource", "Red Hat, Cluster Administration (RHEL 6), HA services: ref", SHOWN_BY_POWER_LOSS)
-def cman_unknown_resource(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
-    """An rgmanager service refers to a resource that is not defined."""
-    if config.cluster_conf is None:
-        return
-    source, root = config.cluster_conf
-    for rm in root.all("rm"):
-        known = shared_resources(rm)
-        for service in rm.all("service", "vm"):
-            for element in service.walk():
-                if element.get("ref") and (element.tag, element.get("ref")) not in known:
-                    yield diagnostic_at(
-                        source.at(element.line),
-                        message=(
-                            f"{service.get('name')}: <{element.tag}> {element.get('ref')} is not defined in the "
-                            "resources: the service runs without it, or not at all"
-                        ),
-                    )
 
 
 @rule(

@@ -4,10 +4,8 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from fenceline.config.formats.blocks import Directive
 from fenceline.config.lint.diagnostic import (
     SHOWN_BY_LINK_LOSS,
-    SHOWN_BY_NOTHING,
     SHOWN_BY_PARTITION,
     SHOWN_BY_POWER_LOSS,
     Diagnostic,
@@ -231,45 +229,6 @@ def check_single_link(config: SourceConfig, _budget: float) -> Iterator[Diagnost
                 "cluster"
             ),
         )
-
-
-@rule("corosync-differs", "corosync.conf(5): the same on all nodes", SHOWN_BY_NOTHING)
-def check_identical_copies(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
-    """The nodes have different copies of corosync.conf."""
-    if config.corosync is None:
-        return
-    for other in config.other_corosync:
-        if _shared_settings(other) == _shared_settings(config.corosync):
-            continue
-        first_lines = config.corosync.source.text.splitlines()
-        lines = other.source.text.splitlines()
-        number = next(
-            (
-                index
-                for index, (first_line, other_line) in enumerate(zip(first_lines, lines, strict=False), 1)
-                if first_line != other_line and "bindnetaddr" not in first_line
-            ),
-            min(len(first_lines), len(lines)) + 1,
-        )
-        yield diagnostic_at(
-            other.source.at(min(number, max(1, len(lines)))),
-            config.corosync.source.at(min(number, len(first_lines))),
-            message=f"{other.source.name} and {config.corosync.source.name} differ",
-        )
-
-
-def _shared_settings(file: BlockFile) -> list[object]:
-    """Return the settings that must be the same on all nodes: everything except bindnetaddr and totem's nodeid."""
-
-    def settings_in(block: Directive) -> list[object]:
-        return [
-            (directive.name.rstrip(":"), directive.value if directive.body is None else settings_in(directive))
-            for directive in block.body or ()
-            if directive.name.rstrip(":") != "bindnetaddr"
-            and not (block.words[:1] == ("totem",) and directive.name.rstrip(":") == "nodeid")
-        ]
-
-    return settings_in(file.root)
 
 
 @rule("consensus", "corosync.conf(5): token, consensus", SHOWN_BY_PARTITION)

@@ -31,33 +31,6 @@ def _devices(config: SourceConfig) -> Iterator[Directive]:
         yield from (device for device in block.all("device") if device.body is not None and _setting(device, "model"))
 
 
-@rule("quorum-device-invalid-config", f"{_MANUAL}: model, host, tls", SHOWN_BY_PARTITION)
-def check_quorum_device_settings(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
-    """corosync-qdevice rejects its configuration, so its vote is missing."""
-    corosync = config.corosync
-    if corosync is None:
-        return
-    for device in _devices(config):
-        model = _setting(device, "model")
-        if model and model.value != "net":
-            yield diagnostic_at(
-                corosync.at(model),
-                message=f"there is no model {model.value} (the only one is net): corosync-qdevice does not start",
-            )
-            continue
-        nets = list(device.all("net"))
-        if nets and not any(_setting(net, "host") for net in nets):
-            yield diagnostic_at(
-                corosync.at(nets[0]), message="the quorum device has no host: corosync-qdevice does not start"
-            )
-        for tls in (setting for net in nets if (setting := _setting(net, "tls"))):
-            if tls.value.lower() not in _VALID_VALUES["tls"]:
-                yield diagnostic_at(
-                    corosync.at(tls),
-                    message=f"tls is {tls.value}, but must be on, off or required: corosync-qdevice does not start",
-                )
-
-
 @rule(
     "quorum-device-ffsplit-odd-nodes",
     f"{_MANUAL}, model net algorithms: ffsplit is for an even number of nodes",

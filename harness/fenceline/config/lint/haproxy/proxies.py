@@ -23,8 +23,6 @@ from fenceline.config.source.source_config import SourceConfig
 #: A check that detects a failure within this time is accepted, however small the failover budget is.
 _ACCEPTED_DETECTION_S = 60.0
 _DEFAULT_FALL = 3  # The number of failed checks after which HAProxy marks a server as down.
-#: Bind options that supply a certificate, or make one unnecessary.
-_CERTIFICATE_OPTIONS = frozenset({"crt", "crt-list", "default-crt", "strict-sni", "generate-certificates"})
 _SECTIONS = frozenset(
     {
         "global",
@@ -172,123 +170,6 @@ def check_servers_checked(config: SourceConfig, _budget: float) -> Iterator[Diag
                 )
 
 
-@rule("haproxy-invalid-config", "HAProxy, Configuration Manual: use_backend, server, peers", SHOWN_BY_POWER_LOSS)
-def check_references(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
-    """haproxy.cfg has an undefined reference, a duplicate server name, or TLS without a certificate.
-
-    A running HAProxy keeps its old configuration, so the error shows only at the next start.
-    """
-    all_sections = list(_all_sections(config))  # One configuration may be split over several files.
-    for file in sections(config):
-        known = {
-            kind: {section.name for section in all_sections if section.kind in kinds}
-            for kind, kinds in (
-                ("backend", ("backend", "listen")),
-                ("peers", ("peers",)),
-                ("resolvers", ("resolvers",)),
-            )
-        }
-        for section in file:
-            references = [
-                ("backend", location, tokens[1:2])
-                for token in ("default_backend", "use_backend")
-                for location, tokens in section.all(token)
-            ]
-            references += [
-                ("peers", location, tokens[index + 1 :][:1])
-                for location, tokens in section.all("stick-table")
-                for index, token in enumerate(tokens)
-                if token == "peers"
-            ]
-            # HAProxy creates the resolvers section named "default" itself.
-            references += [
-                ("resolvers", location, tokens[tokens.index("resolvers") + 1 :][:1])
-                for location, tokens in (
-                    *section.all("default-server"),
-                    *section.all("server"),
-                    *section.all("server-template"),
-                )
-                if "resolvers" in tokens and "default" not in tokens
-            ]
-            for kind, location, name in references:
-                if name and "%" not in name[0] and name[0] not in known[kind]:
-                    yield diagnostic_at(
-                        location,
-                        message=(
-                            f"{kind} {name[0]} is not defined (defined: {', '.join(sorted(known[kind])) or 'none'}): "
-                            "HAProxy does not start"
-                        ),
-                    )
-            acls = {
-                tokens[1]
-                for other in file
-                if other in (section, file[0]) or other.kind == "defaults"
-                for _, tokens in other.all("acl")
-                if len(tokens) > 1
-            }
-            for location, tokens in (
-                (section.source.at(number), tokens) for number, tokens in section.lines if section.kind != "global"
-            ):
-                used = _acls_used(tokens)
-                # HAProxy's predefined ACLs are in upper case.
-                if undefined := [name for name in used if name not in acls and not name.isupper()]:
-                    yield diagnostic_at(
-                        location,
-                        message=f"{section.name}: acl {' '.join(undefined)} is not defined: HAProxy does not start",
-                    )
-            default_options = {token for _, options in file[0].all("ssl-default-bind-options") for token in options}
-            for location, tokens in section.all("bind"):
-                if "ssl" in tokens and not _CERTIFICATE_OPTIONS & {*tokens, *default_options}:
-                    yield diagnostic_at(
-                        location, message=f"{section.name}: ssl without a certificate (crt): HAProxy does not start"
-                    )
-            seen: dict[str, str] = {}
-            for location, tokens in section.all("server"):
-                if len(tokens) > 1 and (first := seen.setdefault(tokens[1], location)) != location:
-                    yield diagnostic_at(
-                        location,
-                        first,
-                        message=f"{section.name}: two servers are named {tokens[1]}: HAProxy does not start",
-                    )
-
-
-def _acls_used(tokens: tuple[str, ...]) -> list[str]:
-    """Return the ACL names in a line's ``if`` or ``unless`` condition."""
-    index = next((index for index, token in enumerate(tokens) if token in ("if", "unless")), None)
-    if index is None or tokens[0] not in (
-        "use_backend",
-        "http-request",
-        "http-response",
-        "tcp-request",
-        "redirect",
-        "use-server",
-    ):
-        return []
-    text = re.sub(r"\{.*?\s\}", " ", " ".join(tokens[index + 1 :]))  # Remove anonymous ACLs: { ... }.
-    return [name.lstrip("!") for name in text.split() if name not in ("or", "||", "!", "and") and '"' not in text]
-
-
-@rule("haproxy-disabled-servers", "HAProxy, Configuration Manual: server, disabled", SHOWN_BY_REAL_SERVER_LOSS)
-def check_disabled_servers(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
-    """Disabled servers leave a backend without redundancy."""
-    for section in _all_sections(config):
-        servers = section.all("server")
-        inactive = [
-            (location, tokens)
-            for location, tokens in servers
-            if "disabled" in tokens or ("weight" in tokens[:-1] and tokens[tokens.index("weight") + 1] == "0")
-        ]
-        if inactive and len(servers) - len(inactive) < 2:
-            names = ", ".join(tokens[1] for _, tokens in inactive)
-            yield diagnostic_at(
-                *(location for location, _ in inactive),
-                message=(
-                    f"{section.name}: {names} disabled or with weight 0: {len(servers) - len(inactive)} of "
-                    f"{len(servers)} servers left, so no server can take over"
-                ),
-            )
-
-
 @rule("haproxy-slow-check", "HAProxy, Configuration Manual: server, inter, fall", SHOWN_BY_REAL_SERVER_LOSS)
 def check_detection_time(config: SourceConfig, budget: float) -> Iterator[Diagnostic]:
     """HAProxy takes longer to detect a dead server than the failover budget allows."""
@@ -354,14 +235,3 @@ def loopback_binds(file: Sequence[Section]) -> list[tuple[str, int]]:
 
 def _is_loopback(socket: str) -> bool:
     return socket.startswith(("127.", "localhost:", "::1:", "[::1]:"))
-
-
-@rule("haproxy-loopback-bind", "HAProxy, Configuration Manual: bind", SHOWN_BY_POWER_LOSS, severity="warning")
-def check_loopback_bind(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
-    """A front end of a proxy behind a floating address listens only on loopback."""
-    if floating := sorted(floating_addresses(config)):
-        for location, port in (bind for file in sections(config) for bind in loopback_binds(file)):
-            yield diagnostic_at(
-                location,
-                message=f"port {port} is bound to loopback, so no client reaches it at {floating[0]}: bind :{port}",
-            )

@@ -2,20 +2,15 @@
 
 from __future__ import annotations
 
-import re
 from collections.abc import Iterator
 from typing import NamedTuple
 
 from fenceline.config.formats.cib.fencing import TEST_ONLY_AGENTS
 from fenceline.config.formats.cib.values import parse_seconds
-from fenceline.config.formats.ha_cf import TIMES
 from fenceline.config.lint.diagnostic import (
-    RULES,
     SHOWN_BY_COLD_START,
     SHOWN_BY_LINK_LOSS,
-    SHOWN_BY_NOTHING,
     SHOWN_BY_PARTITION,
-    SHOWN_BY_POWER_LOSS,
     Diagnostic,
     diagnostic_at,
     rule,
@@ -25,8 +20,6 @@ from fenceline.config.source.line_files import LineFile
 from fenceline.config.source.source_config import SourceConfig
 
 _SHOWN_BY_PAUSE = "the active node is paused briefly, or is overloaded"
-#: Directives of ha.cf that may differ between nodes.
-_PER_NODE_DIRECTIVES = ("ucast", "bcast", "mcast", "serial", "stonith", "stonith_host")
 _IMPLAUSIBLE_DEADTIME_S = 600.0  # a value this large was meant as milliseconds
 
 
@@ -43,82 +36,6 @@ def _time_setting(settings: LineFile, directive: str) -> _Time | None:
     line, arguments = entries[-1]
     seconds = parse_seconds(arguments[0]) if arguments else None
     return _Time(seconds, settings.at(line)) if seconds is not None else None
-
-
-@rule("haresources-differ", "heartbeat's documentation: haresources is the same on all nodes", SHOWN_BY_NOTHING)
-def haresources_differ(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
-    """The nodes have different copies of haresources, ha.cf or authkeys."""
-    for files, file_name in (
-        (config.haresources, "haresources"),
-        (config.ha_cf, "ha.cf"),
-        (config.authkeys, "authkeys"),
-    ):
-        for other in files[1:]:
-            first = files[0]
-            # The order of the lines does not matter, but the order within a line does.
-            first_lines, other_lines = (
-                sorted(_normalized(tokens) for _, tokens in file.lines) for file in (first, other)
-            )
-            if file_name == "ha.cf":
-                first_lines, other_lines = (
-                    [tokens for tokens in lines if tokens[0] not in _PER_NODE_DIRECTIVES]
-                    for lines in (first_lines, other_lines)
-                )
-            if first_lines != other_lines:
-                first_location, other_location = _first_difference(first, other)
-                differing = sorted(
-                    {token for tokens in first_lines for token in tokens}
-                    ^ {token for tokens in other_lines for token in tokens}
-                )
-                if file_name == "authkeys":  # Never print its keys.
-                    detail = ""
-                else:
-                    detail = f": {', '.join(differing)}" if differing else " in their order"
-                yield diagnostic_at(
-                    other_location,
-                    first_location,
-                    message=(
-                        f"{other.source.name} and {first.source.name} differ{detail}: the nodes behave differently "
-                        "after a takeover"
-                    ),
-                )
-
-
-def _normalized(tokens: tuple[str, ...]) -> tuple[str, ...]:
-    """Return the tokens of a line with times in seconds, and with ``IPaddr::`` before each bare address."""
-    if tokens[0].lower() in TIMES and len(tokens) > 1 and (time_s := parse_seconds(tokens[1])) is not None:
-        return tokens[0].lower(), f"{time_s:g}"
-    return tuple(
-        re.sub(r"^(?=\d+\.\d+\.\d+\.\d+(/|$))", "IPaddr::", token) if index else token
-        for index, token in enumerate(tokens)
-    )
-
-
-def _first_difference(first: LineFile, other: LineFile) -> tuple[str, str]:
-    """Return the location of the first differing line in each file, ignoring the per-node directives."""
-    first_lines, other_lines = (
-        [
-            (number, text.split())
-            for number, line in enumerate(file.source.text.splitlines(), 1)
-            if (text := line.partition("#")[0].strip()) and text.split()[0] not in _PER_NODE_DIRECTIVES
-        ]
-        for file in (first, other)
-    )
-    both_ways = (first_lines, other_lines), (other_lines, first_lines)
-    numbers = []
-    for lines, compared in both_ways:
-        compared_tokens = [tokens for _, tokens in compared]
-        numbers.append(next((number for number, tokens in lines if tokens not in compared_tokens), 0))
-    if not any(numbers):  # the same lines in a different order
-        numbers = [
-            next((left[0] for left, right in zip(lines, compared, strict=False) if left[1] != right[1]), 1)
-            for lines, compared in both_ways
-        ]
-    numbers = [
-        number or (lines[-1][0] if lines else 1)
-        for number, lines in zip(numbers, (first_lines, other_lines), strict=True)
-    ]
-    return first.at(numbers[0]), other.at(numbers[1])
 
 
 @rule("deadtime", "ha.cf(5): warntime is less than deadtime", _SHOWN_BY_PAUSE)
@@ -156,27 +73,6 @@ def check_deadtime(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]
             *locations,
             *(location for same in times.values() if not set(locations).isdisjoint(same) for location in same),
             message=text,
-        )
-
-
-@rule("deadping", "heartbeat's source, config.c: deadping is more than two keepalives", SHOWN_BY_POWER_LOSS)
-def check_deadping(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
-    """deadping is not longer than two heartbeats, so Heartbeat rejects ha.cf."""
-    too_short = [
-        (ping, beat)
-        for file in config.ha_cf
-        if (ping := _time_setting(file, "deadping"))
-        and (beat := _time_setting(file, "keepalive"))
-        and ping.seconds <= 2 * beat.seconds
-    ]
-    if too_short:
-        first_ping, first_beat = too_short[0]
-        yield diagnostic_at(
-            *(location for pair in too_short for _, location in pair),
-            message=(
-                f"deadping {first_ping.seconds:g} s is not longer than two beats of {first_beat.seconds:g} s: "
-                "Heartbeat does not start"
-            ),
         )
 
 
@@ -266,8 +162,7 @@ def heartbeat_not_fenced(config: SourceConfig, _budget: float) -> Iterator[Diagn
             if other != name
         )
     ]
-    # A misspelled node name also leaves a node unfenced, and heartbeat-misspelt-node reports that.
-    if unfenced and next(RULES["heartbeat-misspelt-node"](config, _budget), None) is None:
+    if unfenced:
         yield diagnostic_at(
             *locations,
             message=(

@@ -8,7 +8,7 @@ from difflib import get_close_matches
 
 from fenceline.config.formats.drbd import device_paths
 from fenceline.config.formats.lvm_paths import parse_lvm_path
-from fenceline.config.lint.diagnostic import SHOWN_BY_NOTHING, SHOWN_BY_POWER_LOSS, Diagnostic, diagnostic_at, rule
+from fenceline.config.lint.diagnostic import SHOWN_BY_POWER_LOSS, Diagnostic, diagnostic_at, rule
 from fenceline.config.source.agent_catalog import CLUSTER_FILESYSTEMS
 from fenceline.config.source.line_files import LineFile
 from fenceline.config.source.source_config import SourceConfig
@@ -56,60 +56,6 @@ def misspelled_nodes(config: SourceConfig) -> dict[str, str]:
         if len(similar) == 1 and sum(similar <= names for names in others) > 1:
             intended[name] = similar.pop()
     return intended
-
-
-@rule("heartbeat-misspelt-node", "ha.cf(5), node: the name that uname -n prints", SHOWN_BY_POWER_LOSS)
-def check_node_names(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
-    """ha.cf misspells or omits a node that the other files name."""
-    for name, intended in misspelled_nodes(config).items():
-        locations = [
-            file.at_word(line, name) for file in config.ha_cf for line, tokens in file.all("node") if name in tokens
-        ]
-        yield diagnostic_at(
-            *locations,
-            message=(
-                f"node {name}: all other files call it {intended}: heartbeat does not start on that node, and its "
-                "peer waits for a node that does not exist"
-            ),
-        )
-    known, others = _node_names(config)
-    locations = [file.source.at(line) for file in config.ha_cf for line, _ in file.all("node")]
-    omitted = set().union(*others) - known - set(misspelled_nodes(config).values())
-    if len(known) != 1:
-        return
-    for name in sorted(omitted):
-        if sum(name in names for names in others) > 1:
-            yield diagnostic_at(
-                *locations,
-                message=(
-                    f"{name} is not among the nodes ({' '.join(known)}): heartbeat does not start there, so no node "
-                    "can take over"
-                ),
-            )
-
-
-@rule(
-    "haresources-unknown-node",
-    "heartbeat's documentation: haresources names a node as uname -n and ha.cf do",
-    SHOWN_BY_NOTHING,
-)
-def check_haresources_node(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
-    """haresources names a node that is not in ha.cf."""
-    known = {name.lower() for file in config.ha_cf for _, tokens in file.all("node") for name in tokens}
-    intended = misspelled_nodes(config).values()
-    locations: dict[str, list[str]] = {}
-    for file in config.haresources:
-        for line, tokens in file.lines:
-            if known and tokens[0].lower() not in known and tokens[0] not in intended:
-                locations.setdefault(tokens[0], []).append(file.at(line))
-    for name, node_locations in locations.items():
-        yield diagnostic_at(
-            *node_locations,
-            message=(
-                f"{name} is not a node in ha.cf ({', '.join(sorted(known))}): heartbeat does not start (Bad nodename "
-                "in haresources)"
-            ),
-        )
 
 
 def _resource_lines(config: SourceConfig) -> Iterator[tuple[LineFile, int, list[str]]]:
@@ -186,26 +132,6 @@ def _drbd_resource_of(config: SourceConfig, device: str) -> str:
         ),
         "",
     )
-
-
-@rule(
-    "haresources-syntax", "heartbeat's documentation: two colons precede each argument of an agent", SHOWN_BY_POWER_LOSS
-)
-def check_argument_separators(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
-    """A haresources entry separates its arguments with one colon instead of two."""
-    for file, line, tokens in _resource_lines(config):
-        for token in tokens:
-            agent, device, folder, *_ = [*token.split("::"), "", ""]
-            if re.match(r"(Filesystem|drbddisk|LVM):[^:]", token) or (
-                agent == "Filesystem" and device and not folder.startswith("/")
-            ):
-                yield diagnostic_at(
-                    file.at_word(line, token),
-                    message=(
-                        f"{token}: each argument of {token.partition(':')[0]} must follow two colons: the agent gets "
-                        "no directory or device, and never starts"
-                    ),
-                )
 
 
 @rule(
@@ -288,68 +214,5 @@ def check_volume_group(config: SourceConfig, _budget: float) -> Iterator[Diagnos
                     file.at_word(line, token),
                     message=(
                         f"{device} is mounted, but this line has no LVM::{name}: nothing activates the volume group"
-                    ),
-                )
-
-
-@rule("heartbeat-ipfail-incomplete", "ha.cf(5): respawn ipfail; ping, ping_group", SHOWN_BY_NOTHING)
-def check_ipfail(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
-    """ipfail has no ping node, or a ping node is set without ipfail."""
-    for file in config.ha_cf:
-        ipfail_lines = [line for line, tokens in file.all("respawn") if tokens and tokens[-1].endswith("/ipfail")]
-        if ipfail_lines and not file.all("ping") and not file.all("ping_group"):
-            yield diagnostic_at(
-                file.at(ipfail_lines[0]),
-                message="ipfail has no ping node: a node that clients cannot reach keeps the services",
-            )
-        ping_lines = [line for token in ("ping", "ping_group") for line, _ in file.all(token)]
-        if ping_lines and not ipfail_lines and config.haresources:
-            yield diagnostic_at(
-                file.at(ping_lines[0]),
-                message=(
-                    "a ping node is set, but ipfail does not run: a node that clients cannot reach keeps the services"
-                ),
-            )
-
-
-@rule(
-    "heartbeat-ping-targets-cluster", "ha.cf(5), ping: a host outside the cluster, such as a router", SHOWN_BY_NOTHING
-)
-def check_ping_node(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
-    """A ping node is a cluster node or a floating address."""
-    floating = {
-        match[1] for _, _, tokens in _resource_lines(config) for token in tokens if (match := _ADDRESS.match(token))
-    }
-    fixed = {tokens[1] for file in config.ha_cf for _, tokens in file.all("ucast") if len(tokens) > 1}
-    for file in config.ha_cf:
-        for line, tokens in (*file.all("ping"), *((line, tokens[1:]) for line, tokens in file.all("ping_group"))):
-            for address in tokens:
-                if address in fixed | floating | set(config.members):
-                    description = "a floating address" if address in floating else "a node"
-                    yield diagnostic_at(
-                        file.at(line),
-                        message=(
-                            f"the ping node {address} is {description}: the node that holds it always gets a reply, "
-                            "so this does not test the network"
-                        ),
-                    )
-
-
-@rule("heartbeat-auth-key-missing", "authkeys(5): auth NUMBER, and a line with that number", SHOWN_BY_NOTHING)
-def check_auth_key(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
-    """authkeys selects no key, or selects a key that is not defined."""
-    for file in config.authkeys:
-        known = {tokens[0] for _, tokens in file.lines if tokens[0].isdecimal()}
-        if known and not file.all("auth"):
-            yield diagnostic_at(
-                file.at(file.lines[0][0]), message="no line selects a key (auth 1): heartbeat does not start"
-            )
-        for line, tokens in file.all("auth"):
-            if tokens and tokens[0] not in known:
-                yield diagnostic_at(
-                    file.at(line),
-                    message=(
-                        f"key {tokens[0]} is not defined (defined: {', '.join(sorted(known)) or 'none'}): heartbeat "
-                        "does not start"
                     ),
                 )

@@ -4,8 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from fenceline.config.lint.diagnostic import SHOWN_BY_POWER_LOSS, Diagnostic, rule
-from fenceline.config.lint.group_rules import run_group_rules
+from fenceline.config.lint.diagnostic import RULES, SHOWN_BY_POWER_LOSS, Diagnostic, rule
 from fenceline.config.source.equivalent_cib import with_haresources_cib
 from fenceline.config.source.source_config import SourceConfig
 
@@ -18,4 +17,4 @@ from fenceline.config.source.source_config import SourceConfig
 def heartbeat_services(config: SourceConfig, budget: float) -> Iterator[Diagnostic]:
     """An application's own files do not match the haresources line that starts it."""
     if config.haresources and config.cib is None:
-        yield from run_group_rules(with_haresources_cib(config), budget)
+        yield from RULES["data-not-on-shared-storage"](with_haresources_cib(config), budget)

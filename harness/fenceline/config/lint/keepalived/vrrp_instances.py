@@ -17,7 +17,6 @@ from fenceline.config.formats.keepalived.preprocessor import INCLUDES
 from fenceline.config.formats.keepalived.vrrp import ADDRESS_BLOCKS, OWNER_PRIORITY, VrrpInstance, advert_mismatches
 from fenceline.config.formats.typos import intended_name
 from fenceline.config.lint.diagnostic import (
-    RULES,
     SHOWN_BY_KILL,
     SHOWN_BY_NOTHING,
     SHOWN_BY_POWER_LOSS,
@@ -250,9 +249,8 @@ def check_sync_groups_match(config: SourceConfig, _budget: float) -> Iterator[Di
     first, *others = [
         {names: entry for names, entry in file_groups.items() if len(names) > 1} for file_groups in groups.values()
     ] or [{}]
-    has_single_member_group = next(RULES["keepalived-sync-group-single-member"](config, _budget), None) is not None
     for other in others:
-        if first.keys() != other.keys() and not has_single_member_group:
+        if first.keys() != other.keys():
             unmatched = [
                 pair[0]
                 for left, right in ((other, first), (first, other))
@@ -466,21 +464,6 @@ def _unlisted_unicast_sources(peers: list[Instance]) -> Iterator[tuple[list[str]
             )
     for source, locations in locations_by_source.items():
         yield locations, f"{source} is not in the other director's unicast_peer"
-
-
-@rule("keepalived-invalid-router-id", "keepalived.conf(5), virtual_router_id: from 1 to 255", SHOWN_BY_POWER_LOSS)
-def check_router_id(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
-    """A VRRP instance has a missing or invalid virtual_router_id."""
-    for instance in (instance for peers in instances(config).values() for instance in peers):
-        router_id = instance.option("virtual_router_id")
-        if not router_id.startswith("$") and not (router_id.isdecimal() and 1 <= int(router_id) <= 255):
-            yield diagnostic_at(
-                instance.at("virtual_router_id"),
-                message=(
-                    f"{instance.block.words[1]}: virtual_router_id {router_id or 'is missing'}: it must be 1 to 255: "
-                    "keepalived does not start"
-                ),
-            )
 
 
 @rule(

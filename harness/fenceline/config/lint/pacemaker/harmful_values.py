@@ -5,10 +5,8 @@ from __future__ import annotations
 import re
 from collections.abc import Iterator
 
-from fenceline.config.formats.cib.values import parse_seconds
 from fenceline.config.lint.diagnostic import (
     SHOWN_BY_KILL,
-    SHOWN_BY_MOVE,
     SHOWN_BY_POWER_LOSS,
     Diagnostic,
     cib_rule,
@@ -100,24 +98,6 @@ def check_harmful_values(config: CibConfig, _budget: float) -> Iterator[Diagnost
                 yield diagnostic_at(
                     resource.location_of(key), message=f"{resource.id}: {key} is {resource.value(key)}: {consequence}"
                 )
-
-
-@cib_rule("shutdown-escalation-too-short", "Pacemaker Explained, cluster options: shutdown-escalation", SHOWN_BY_MOVE)
-def check_shutdown_escalation(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
-    """shutdown-escalation is shorter than a stop timeout, so Pacemaker may exit while a resource still runs."""
-    setting = config.option("shutdown-escalation")
-    longest_stop_s, slowest_id = max(
-        ((op.timeout, resource.id) for resource in config.cib.resources for op in resource.ops("stop")),
-        default=(0.0, ""),
-    )
-    if setting is not None and 0 < (parse_seconds(setting.value) or 0.0) < longest_stop_s:
-        yield diagnostic_at(
-            setting.location,
-            message=(
-                f"shutdown-escalation is {setting.value}, but {slowest_id} may take {longest_stop_s:g} s to stop: "
-                "Pacemaker exits first and leaves it running"
-            ),
-        )
 
 
 @cib_rule("monitor-timeout-too-short", "Pacemaker Explained, resource operations: timeout", SHOWN_BY_KILL)

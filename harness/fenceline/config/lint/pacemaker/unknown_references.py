@@ -2,10 +2,8 @@
 
 from __future__ import annotations
 
-import re
 from collections.abc import Iterator
 
-from fenceline.config.formats.cib.view import Primitive
 from fenceline.config.formats.typos import intended_name
 from fenceline.config.formats.xml_tree import Element
 from fenceline.config.lint.diagnostic import SHOWN_BY_POWER_LOSS, SHOWN_BY_STANDBY, Diagnostic, cib_rule, diagnostic_at
@@ -127,9 +125,7 @@ def check_required_parameters(config: CibConfig, _budget: float) -> Iterator[Dia
         names = [
             name
             for name in _REQUIRED_PARAMETERS.get(resource.type, ())
-            if name not in resource.parameters
-            and resource.provider in ("heartbeat", "linbit", "pacemaker", "suse")
-            and not _is_set_by_variable(config, resource, name)
+            if name not in resource.parameters and resource.provider in ("heartbeat", "linbit", "pacemaker", "suse")
         ]
         # option-misspelt reports a misspelled parameter.
         if names and not set(names) & misspelled_options(config).keys():
@@ -140,8 +136,3 @@ def check_required_parameters(config: CibConfig, _budget: float) -> Iterator[Dia
                     f"{resource.id} ({resource.agent}) lacks the required parameter {', '.join(names)}: it never starts"
                 ),
             )
-
-
-def _is_set_by_variable(config: SourceConfig, resource: Primitive, name: str) -> bool:
-    """Return whether a script sets the parameter ``name`` from a shell variable whose value is unknown."""
-    return bool(re.search(rf"\b{name}=\S*\$", config.unread_statements.get(resource.location, "")))

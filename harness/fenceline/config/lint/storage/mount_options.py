@@ -4,9 +4,8 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from fenceline.config.lint.addresses import floating_addresses
-from fenceline.config.lint.diagnostic import SHOWN_BY_POWER_LOSS, Diagnostic, diagnostic_at, rule
-from fenceline.config.lint.mounts import haresources_tokens, mounted_devices
+from fenceline.config.lint.diagnostic import Diagnostic, diagnostic_at, rule
+from fenceline.config.lint.mounts import haresources_tokens
 from fenceline.config.source.source_config import SourceConfig
 
 
@@ -51,31 +50,5 @@ def check_unsafe_mount_options(config: SourceConfig, _budget: float) -> Iterator
                 message=(
                     f"{text}: a soft mount abandons writes when the server is briefly down, for example during its "
                     "own failover, which corrupts files"
-                ),
-            )
-
-
-@rule(
-    "nfs-mount-from-own-vip",
-    "nfs(5); the kernel's NFS server: a mount on the server's own node can deadlock",
-    SHOWN_BY_POWER_LOSS,
-)
-def check_mount_from_own_vip(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
-    """A cluster node mounts an NFS export from the cluster's own VIP, which can deadlock in a failover."""
-    vips = floating_addresses(config)
-    devices = [(location, device) for device, _, location in mounted_devices(config)]
-    if config.cluster_conf is not None:
-        source, root = config.cluster_conf
-        devices += [
-            (source.at(element.line), f"{element.get('host')}:") for element in root.walk() if element.tag == "netfs"
-        ]
-    for location, device in devices:
-        host = device.partition(":")[0]
-        if ":" in device and host in vips:
-            yield diagnostic_at(
-                location,
-                message=(
-                    f"{device} is mounted from a VIP of this cluster: in a failover the mount waits for the server, "
-                    "and the server waits for the mount"
                 ),
             )

@@ -2,16 +2,13 @@
 
 from __future__ import annotations
 
-import re
 from collections.abc import Iterator
 
 from fenceline.config.formats.cib.fencing import fence_targets
 from fenceline.config.formats.cib.values import parse_seconds
-from fenceline.config.formats.cib.view import Primitive
 from fenceline.config.lint.addresses import floating_addresses
 from fenceline.config.lint.diagnostic import SHOWN_BY_HANG, Diagnostic, cib_rule, diagnostic_at
 from fenceline.config.lint.pacemaker.fencing.devices import BMC_AGENTS, has_fencing
-from fenceline.config.source.fence_devices import single_member
 from fenceline.config.source.source_config import CibConfig
 
 #: The names that different agents use for each connection setting.
@@ -23,50 +20,6 @@ _PARAMETER_ALIASES = {
     "ssl": ("ssl", "ssl_insecure", "ssl_secure"),
     "ssh": ("ssh", "secure"),
 }
-
-#: Agents, besides those for BMCs, that need the address of a remote controller.
-_NEEDS_ADDRESS = re.compile(
-    r"fence_(vmware_(soap|rest)|apc(_snmp)?|eaton_snmp|wti|raritan(_px3)?|rhevm|virsh|cisco_ucs|"
-    r"bladecenter|hpblade|zvmip|lpar|ibmblade|brocade|intelmodular)"
-)
-
-
-def _has_setting(device: Primitive, setting: str) -> bool:
-    return any(device.value(name) for name in _PARAMETER_ALIASES[setting])
-
-
-@cib_rule(
-    "fence-device-missing-parameter", "the fencing agent's metadata: ip, username, password, lanplus", SHOWN_BY_HANG
-)
-def check_missing_parameters(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
-    """A fence device lacks an address or credentials that its agent needs or that similar devices have."""
-    devices = [other for other in config.cib.devices if other.kind == "stonith"] if has_fencing(config.cib) else []
-    for device in devices:
-        peers = [other for other in devices if other.type == device.type and other is not device]
-        missing = [
-            setting
-            for setting in _PARAMETER_ALIASES
-            if peers and not _has_setting(device, setting) and all(_has_setting(other, setting) for other in peers)
-        ]
-        needs_address = device.type in BMC_AGENTS or _NEEDS_ADDRESS.fullmatch(device.type) is not None
-        if (
-            not _has_setting(device, "ip")
-            and "ip" not in missing
-            and (needs_address or any(setting in device.parameters for setting in _PARAMETER_ALIASES["ip"]))
-        ):
-            missing.append("ip")
-        if missing:
-            locations = [location for _, location in list(device.parameters.values())[:1]]
-            yield diagnostic_at(
-                device.location,
-                *locations,
-                node=single_member(config, fence_targets(device)),
-                message=(
-                    f"{device.id} ({device.type}) does not set "
-                    f"{', '.join(missing)}{', unlike the other devices' if peers else ''}: it cannot fence "
-                    f"{' or '.join(fence_targets(device))}"
-                ),
-            )
 
 
 @cib_rule(

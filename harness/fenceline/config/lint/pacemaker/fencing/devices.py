@@ -5,8 +5,7 @@ from __future__ import annotations
 import re
 from collections.abc import Iterator
 
-from fenceline.config.formats.cib.fencing import IPMI_AGENTS, PDU_AGENTS, fence_targets, is_sbd, level_devices
-from fenceline.config.formats.cib.values import is_true
+from fenceline.config.formats.cib.fencing import IPMI_AGENTS, PDU_AGENTS, fence_targets, level_devices
 from fenceline.config.formats.cib.view import Cib, Primitive
 from fenceline.config.lint.addresses import address_resources
 from fenceline.config.lint.diagnostic import (
@@ -308,23 +307,3 @@ def check_device_stopped(config: CibConfig, _budget: float) -> Iterator[Diagnost
                 ),
                 node=single_member(config, targets),
             )
-
-
-@cib_rule(
-    "fence-device-not-monitored", "Pacemaker Explained, Fencing: monitor of a device", SHOWN_BY_HANG, severity="note"
-)
-def check_device_monitored(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
-    """A fence device has no recurring monitor."""
-    missing = [
-        device
-        for device in (config.cib.devices if has_fencing(config.cib) else ())
-        if not any(op.interval > 0 for op in device.ops("monitor")) and not is_sbd(device)
-    ]
-    if missing and not is_true(config.cib.properties, "maintenance-mode", False):
-        yield diagnostic_at(
-            *(device.location for device in missing),
-            message=(
-                f"{', '.join(device.id for device in missing)}: no monitor: a failed device goes unnoticed until it "
-                "is needed"
-            ),
-        )

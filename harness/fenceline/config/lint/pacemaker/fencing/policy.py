@@ -59,11 +59,7 @@ def check_fencing_enabled(config: CibConfig, _budget: float) -> Iterator[Diagnos
             # The administrator must first create and test the fence devices.
             change=changes.set_property("stonith-enabled", "true", is_mechanical=False),
         )
-    elif (
-        not config.cib.devices
-        and not config.cib.has_watchdog
-        and not any(re.search(r"\bstonith\s+create\b", text) for text in config.unread_statements.values())
-    ):
+    elif not config.cib.devices and not config.cib.has_watchdog:
         yield diagnostic_at(
             config.cib.source.at(1),
             message="fencing is enabled, but there is no device: Pacemaker neither starts nor recovers any resource",

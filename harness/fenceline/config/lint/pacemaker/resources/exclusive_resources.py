@@ -8,14 +8,12 @@ from fenceline.config.formats.cib.values import INFINITY, is_true, score_or_zero
 from fenceline.config.formats.cib.view import Cib, Primitive
 from fenceline.config.formats.xml_tree import Element
 from fenceline.config.lint.diagnostic import (
-    SHOWN_BY_MOVE,
     SHOWN_BY_POWER_LOSS,
     SHOWN_BY_REJOIN,
     Diagnostic,
     cib_rule,
     diagnostic_at,
 )
-from fenceline.config.lint.pacemaker.resources.data_directories import may_share_node
 from fenceline.config.source.agent_catalog import ADDRESS_AGENTS
 from fenceline.config.source.source_config import CibConfig, nodes_of
 
@@ -165,24 +163,3 @@ def check_duplicate_address(config: CibConfig, _budget: float) -> Iterator[Diagn
                     ),
                 )
             seen.setdefault(address, resource)
-
-
-@cib_rule(
-    "systemd-unit-managed-twice", "Pacemaker Explained, systemd resources: a unit runs once per node", SHOWN_BY_MOVE
-)
-def check_duplicate_systemd_unit(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
-    """Two resources manage the same systemd unit or init script, so stopping one stops the other."""
-    seen: dict[str, Primitive] = {}
-    for resource in config.cib.resources:
-        if resource.kind not in ("systemd", "service", "lsb", "upstart") or resource.clone is not None:
-            continue
-        first = seen.setdefault(resource.type.removesuffix(".service"), resource)
-        if first is not resource and may_share_node(config.cib, resource, first):
-            yield diagnostic_at(
-                resource.location,
-                first.location,
-                message=(
-                    f"{resource.id} and {first.id} manage the same unit {resource.type}: when they share a node, "
-                    "stopping one stops the other"
-                ),
-            )

@@ -15,14 +15,13 @@ from fenceline.config.lint.diagnostic import (
     SHOWN_BY_KILL,
     SHOWN_BY_REJOIN,
     SHOWN_BY_STANDBY,
-    SHOWN_BY_TAKEOVER,
     Diagnostic,
     cib_rule,
     diagnostic_at,
     rule,
 )
 from fenceline.config.lint.pacemaker.misspelled_options import misspelled_options
-from fenceline.config.source.agent_catalog import LOCK_MANAGER_AGENTS, LONG_MONITOR_INTERVALS_S, STORAGE_AGENTS
+from fenceline.config.source.agent_catalog import LONG_MONITOR_INTERVALS_S, STORAGE_AGENTS
 from fenceline.config.source.custom_agents import minimum_timeout_s
 from fenceline.config.source.failover_budget import MAX_MONITOR_INTERVAL_S, budget_text
 from fenceline.config.source.source_config import CibConfig, SourceConfig
@@ -436,47 +435,3 @@ def _cloned_resource_id(clone: Element) -> str:
         (child.get("id") for child in clone.children if child.get("id") and child.tag in ("group", "primitive")),
         clone.get("id"),
     )
-
-
-@rule(
-    "dlm-on-fail-not-fence", "dlm_controld(8); Red Hat, Configuring GFS2: on-fail=fence", SHOWN_BY_KILL, severity="note"
-)
-def check_lock_manager_on_fail(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
-    """A lock manager's monitor does not use on-fail=fence, although only fencing recovers from its failure."""
-    for resource in _resources(config):
-        if resource.type in LOCK_MANAGER_AGENTS and resource.type != "lvmlockd":
-            for op in resource.ops("monitor"):
-                if op.on_fail in ("restart", "stop"):
-                    yield diagnostic_at(
-                        op.location,
-                        message=(
-                            f"{resource.id}: monitor with on-fail={op.on_fail}: only fencing the node releases the "
-                            "locks of a failed DLM"
-                        ),
-                    )
-
-
-@cib_rule(
-    "duplicate-operation",
-    "Pacemaker Explained, resource operations: name and interval must be unique together",
-    SHOWN_BY_TAKEOVER,
-)
-def check_duplicate_operation(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
-    """A resource has two operations with the same name, interval and role, and only one of them runs.
-
-    promoted-not-monitored reports monitors of different roles that have the same interval.
-    """
-    for resource in config.cib.resources:
-        seen: dict[tuple[str, float, str], str] = {}
-        for op in resource.operations:
-            key = op.name, op.interval, op.role.lower()
-            if key in seen:
-                yield diagnostic_at(
-                    op.location,
-                    seen[key],
-                    message=(
-                        f"{resource.id}: two {op.name} operations have the interval {op.interval:g} s: Pacemaker "
-                        "runs only one of them"
-                    ),
-                )
-            seen.setdefault(key, op.location)

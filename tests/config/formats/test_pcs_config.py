@@ -4,7 +4,7 @@ import pytest
 
 from fenceline.config.adopt.project_builder import make_project
 from fenceline.config.formats.notes import NoteCollector
-from fenceline.config.formats.pcs.config_output import parse_pcs_config
+from fenceline.config.formats.pcs_config import parse_pcs_config
 from fenceline.config.lint.diagnostic import run_rules
 from fenceline.config.source.input_files import classify_sources
 from fenceline.config.source.source_config import read_source_config

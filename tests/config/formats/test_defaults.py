@@ -1,70 +1,9 @@
-"""pcs commands that undo earlier ones, and the defaults and corner cases of Corosync, Heartbeat and keepalived."""
+"""The defaults and corner cases of Corosync, Heartbeat and keepalived."""
 
 import pytest
 
 from fenceline.config.source.file_kinds import detect_kind
 from tests.config.formats.files import DATA, adopted, source
-
-SETUP = "pcs cluster setup demo alpha beta\n"
-VIPS = "".join(f"pcs resource create {name} IPaddr2 ip=192.168.50.20{index}\n" for index, name in enumerate("vwx"))
-
-
-def _pcs(*lines: str):
-    return adopted(source("p.sh", SETUP + VIPS + "".join(f"{line}\n" for line in lines)))
-
-
-@pytest.mark.parametrize(
-    "lines",
-    [
-        ("pcs constraint order v then w", "pcs constraint remove order-v-w-mandatory"),
-        ("pcs constraint order v then w id=o", "pcs constraint delete o"),
-        ("pcs constraint order v then w", "pcs constraint order remove w"),
-        ("pcs constraint colocation add w with v", "pcs constraint colocation delete w v"),
-        ("pcs constraint location w avoids beta", "pcs constraint delete location-w-beta--INFINITY"),
-        ("pcs resource ban w beta", "pcs resource clear w"),
-        ("pcs resource group add g v w", "pcs resource ungroup g"),
-        ("pcs resource clone w", "pcs resource unclone w"),
-        ("pcs resource create z Dummy", "pcs constraint order w then z", "pcs resource delete z"),
-        ("pcs resource create z Dummy clone", "pcs resource remove z"),
-        ("pcs resource delete unheard-of",),
-        ("pcs node standby alpha", "pcs node unstandby --all"),
-        ("pcs cluster node add c", "pcs cluster node remove c"),
-        ("pcs resource disable w", "pcs resource enable w"),
-        ("pcs resource unmanage w", "pcs resource manage w"),
-        ("pcs resource meta w priority=3", "pcs resource meta w priority="),
-        ("pcs property set stonith-enabled=false", "pcs property unset stonith-enabled"),
-        ("pcs property set no-quorum-policy=freeze", "pcs property set no-quorum-policy="),
-        ("pcs quorum device add model net host=q algorithm=lms", "pcs quorum device remove"),
-    ],
-)
-def test_undone_pcs_commands_leave_no_trace(lines):
-    with_them, without = _pcs(*lines)[0], _pcs()[0]
-    assert (with_them.services, with_them.stack, with_them.fencing) == (
-        without.services,
-        without.stack,
-        without.fencing,
-    )
-
-
-def test_defaults_with_a_rule_are_not_global():
-    topology, notes = _pcs(
-        "pcs constraint location v prefers beta=50",
-        "pcs resource defaults set create meta resource-stickiness=100 rule resource ::pgsql",
-    )
-    assert topology.services["v"].domain.failback
-    assert any("depends on a rule" in note for note in notes)
-
-
-@pytest.mark.xfail(strict=True, reason="the second ring of pcs 0.9 is not built")
-def test_rings_of_pcs_0_9_are_networks():
-    topology, _ = adopted(
-        source(
-            "p.sh",
-            "pcs cluster setup --name demo alpha beta --addr0 10.0.0.0 --addr1 10.1.0.0 --transport udp\n" + VIPS,
-        )
-    )
-    assert len(topology.networks_with("heartbeat")) == 2
-
 
 CIB = (
     '<cib><configuration><nodes>{}</nodes><resources><primitive id="v" class="ocf" provider="heartbeat" '
@@ -207,15 +146,6 @@ def test_flags_of_rgmanager_are_numbers(flag, ordered):
     assert topology.services["s"].domain.ordered is ordered
 
 
-def test_second_setup_replaces_the_first():
-    topology, _ = adopted(
-        source(
-            "p.sh", f"pcs cluster setup --name a x.lan y.lan\npcs cluster setup --force x.lan y.lan --name a\n{VIPS}"
-        )
-    )
-    assert topology.cluster_nodes == ("x", "y")
-
-
 def _members(number: int, more: str = "") -> str:
     return (
         "nodelist {\n"
@@ -254,41 +184,3 @@ def test_votes_match_their_nodes_without_ids():
         source("corosync.conf", f"nodelist {{\n{nodes}}}\nquorum {{\n provider: corosync_votequorum\n}}\n"),
     )
     assert [topology.nodes[name].votes for name in ("alpha", "beta", "gamma")] == [2, 1, 1]
-
-
-@pytest.mark.parametrize(
-    ("line", "token", "links"),
-    [
-        ("pcs cluster config update totem token=9000", 9.0, 1),
-        ("pcs cluster config show", 3.0, 1),
-        ("pcs cluster link add alpha=10.2.0.1 beta=10.2.0.2", 3.0, 2),
-        ("pcs cluster link add alpha=10.2.0.1 beta=10.2.0.2\npcs cluster link remove 1", 3.0, 1),
-    ],
-)
-def test_a_setup_that_pcs_changes(line, token, links):
-    topology, _ = adopted(
-        source("x.sh", f"pcs cluster setup c alpha beta\npcs resource create v IPaddr2 ip=10.0.0.200\n{line}\n")
-    )
-    assert (topology.stack.token, len(topology.networks_with("heartbeat"))) == (token, links)
-
-
-@pytest.mark.parametrize(
-    ("line", "is_noted"),
-    [
-        ("crm_attribute -N alpha -n standby -v on", True),
-        ("if true; then sudo crm_standby -v on -N alpha; fi", True),
-        ("crm_resource --ban -r v -N alpha", True),
-        ("cibadmin -C -o constraints -X '<rsc_location/>'", True),
-        ("crm configure location l v 100: beta", True),
-        ("crm_resource --cleanup -r v", False),
-        ("cibadmin -Ql", False),
-        ("# crm_standby -v on", False),
-    ],
-)
-def test_changes_by_other_tools_are_noted(line, is_noted):
-    _, notes = adopted(
-        source("x.sh", f"pcs cluster setup c alpha beta\npcs resource create v IPaddr2 ip=10.0.0.200\n{line}\n")
-    )
-    assert (
-        any(note.startswith("x.sh:3: c") and "not read: give the resulting CIB" in note for note in notes) is is_noted
-    )

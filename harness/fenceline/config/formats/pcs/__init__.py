@@ -1,1 +1,0 @@
-"""Parse pcs commands and ``pcs config`` output into a CIB."""

@@ -1,1 +1,0 @@
-"""Lint rules for the nodes' own settings and the applications' configuration files."""

@@ -1,4 +1,0 @@
-findings: []
-topology:
-  fencing.delay: {san1: 8.0}
-  services.files.group.3.port: 445

@@ -1,5 +1,0 @@
-topology:
-  cluster_nodes:
-  - alpha
-  - beta
-  fencing.method: none

@@ -1,2 +1,0 @@
-topology:
-  services.g.group.0.kind: vip
