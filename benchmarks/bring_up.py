@@ -15,12 +15,12 @@ import sys
 import tempfile
 from pathlib import Path
 
+from fenceline.bring_up.cluster import ClusterOptions, ProvisionedCluster
 from fenceline.core.clock import SECOND
 from fenceline.core.progress import Progress
 from fenceline.core.trust import NO_SANDBOX
 from fenceline.machines.uml.kernel import KERNEL_VARIABLE
 from fenceline.model.load import load_topology
-from fenceline.provision.cluster import ClusterOptions, ProvisionedCluster
 from fenceline.scenario.pool import ClusterPool
 
 #: (phase, event kind, event data). A phase ends with the first matching event on the preferred node.

@@ -21,13 +21,13 @@ from itertools import product
 from pathlib import Path
 
 from benchmarks.virtual_time import Run, measure_phase
+from fenceline.bring_up.cluster import ClusterOptions, ProvisionedCluster
 from fenceline.core.errors import ClusterError
 from fenceline.core.progress import Progress
 from fenceline.machines.drivers import make_clock
 from fenceline.model.load import load_topology, parse_topology
 from fenceline.model.topology import Topology
 from fenceline.observe.log import EventLog
-from fenceline.provision.cluster import ClusterOptions, ProvisionedCluster
 
 _KIB_PER_MIB = 1024
 _RSS_COMMAND = (

@@ -100,8 +100,8 @@ def _plain_http_server() -> Iterator[tuple]:
 
 @contextlib.contextmanager
 def _real_cluster(name: str) -> Iterator[tuple]:
+    from fenceline.bring_up.cluster import ClusterOptions, ProvisionedCluster
     from fenceline.core.progress import Progress
-    from fenceline.provision.cluster import ClusterOptions, ProvisionedCluster
 
     with TemporaryDirectory(prefix="fl-bench-") as scratch:
         log = EventLog()

@@ -29,7 +29,7 @@ RUN_DURATION_S = 19.0  # duration on an idle host: bring-up, faults, healing and
 _RUN_SCRIPT = """
 import sys
 from pathlib import Path
-from fenceline.provision.cluster import ProvisionedCluster, ClusterOptions
+from fenceline.bring_up.cluster import ProvisionedCluster, ClusterOptions
 from fenceline.faults import make_fault
 from fenceline.model.load import load_topology
 from fenceline.observe.log import EventLog

@@ -10,8 +10,8 @@ from collections.abc import Iterator
 from dataclasses import dataclass, field
 from pathlib import Path
 
+from fenceline.bring_up.cluster import ProvisionedCluster
 from fenceline.machines.virtual.calendar import Calendar
-from fenceline.provision.cluster import ProvisionedCluster
 
 _TICKS_PER_S = os.sysconf("SC_CLK_TCK")
 

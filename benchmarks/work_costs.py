@@ -22,12 +22,12 @@ from collections.abc import Callable
 from dataclasses import fields, replace
 from pathlib import Path
 
+from fenceline.bring_up.cluster import ClusterOptions, ProvisionedCluster
 from fenceline.core.progress import Progress
 from fenceline.machines.drivers import make_clock
 from fenceline.machines.virtual.work_costs import PROFILES, WorkCosts
 from fenceline.model.load import load_topology
 from fenceline.observe.log import EventLog
-from fenceline.provision.cluster import ClusterOptions, ProvisionedCluster
 
 HOST = "san-01"
 #: Runs in the guest and prints the microseconds per operation for each kind of work.

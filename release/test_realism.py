@@ -7,10 +7,10 @@ from pathlib import Path
 import pytest
 
 from benchmarks.attach.site import FENCELINE, Site, run, running_site
+from fenceline.diagnosis.result_text import worst_failover
 from fenceline.judge import judge, load_run
 from fenceline.model.load import load_topology
 from fenceline.model.verdict import Judgement, Verdict
-from fenceline.report.tables import worst_failover
 
 JOURNAL_REPLAY = '''\
 Feature: Crash recovery

@@ -15,6 +15,7 @@ from pathlib import Path
 from types import SimpleNamespace
 from typing import Annotated, Any, ClassVar
 
+from fenceline.bring_up.access import write_access
 from fenceline.core.errors import ClusterError, FaultError, MachineError
 from fenceline.faults import FaultControl
 from fenceline.faults.base import fault
@@ -23,7 +24,6 @@ from fenceline.faults.provisioned import PROVISIONED
 from fenceline.lab import supervisor
 from fenceline.machines.protocol import Power
 from fenceline.model.impact import Impact
-from fenceline.provision.access import write_access
 from fenceline.stacks.state import ClusterState, MemberState, ResourceState
 
 ROOT = Path(__file__).resolve().parents[1]

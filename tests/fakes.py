@@ -13,6 +13,8 @@ from pathlib import Path
 from types import SimpleNamespace
 from typing import Any
 
+from fenceline.bring_up.cluster import ProvisionedCluster
+from fenceline.bring_up.guests import Guests
 from fenceline.cluster.logs import GuestLogs
 from fenceline.cluster.services import Services
 from fenceline.cluster.waits import Waits
@@ -29,8 +31,6 @@ from fenceline.machines.network.bridge_rules import BridgeRules
 from fenceline.machines.protocol import AgentStream, Power
 from fenceline.model.topology import Topology
 from fenceline.observe.log import EventLog
-from fenceline.provision.cluster import ProvisionedCluster
-from fenceline.provision.guests import Guests
 from fenceline.scenario.context import ScenarioContext
 from fenceline.scenario.pool import ClusterPool
 from fenceline.scenario.run import Run, RunInfo

@@ -1,5 +1,5 @@
 # yaml-language-server: $schema=topology.schema.json
-# Apache httpd with its site on an iSCSI disk. The application is declared in harness/fenceline/daemons/apache.yaml.
+# Apache httpd with its site on an iSCSI disk. The application is declared in harness/fenceline/applications/apache.yaml.
 name: apache-iscsi
 description: Two nodes and a storage host; Apache httpd on ext4 on iSCSI, VIP; Pacemaker, fence_ipmilan
 

@@ -1,6 +1,6 @@
 # yaml-language-server: $schema=topology.schema.json
 # MariaDB Galera. Every node accepts writes, and the VIP is on one of them. The application is declared in
-# harness/fenceline/daemons/galera.yaml.
+# harness/fenceline/applications/galera.yaml.
 name: mariadb-galera
 description: Three nodes; MariaDB Galera, VIP on one synced node; Pacemaker with the galera agent, fence_ipmilan
 

@@ -1,5 +1,5 @@
 # yaml-language-server: $schema=topology.schema.json
-# PostgreSQL with its data on an iSCSI disk. The application is declared in harness/fenceline/daemons/postgresql.yaml.
+# PostgreSQL with its data on an iSCSI disk. The application is declared in harness/fenceline/applications/postgresql.yaml.
 name: pgsql-iscsi
 description: Two nodes and a storage host; PostgreSQL on ext4 on iSCSI, VIP; Pacemaker, fence_ipmilan
 

@@ -1,6 +1,6 @@
 # yaml-language-server: $schema=topology.schema.json
 # PostgreSQL with synchronous streaming replication. The application is declared in
-# harness/fenceline/daemons/postgresql-paf.yaml.
+# harness/fenceline/applications/postgresql-paf.yaml.
 name: pgsql-paf
 description: Three nodes; PostgreSQL streaming replication, VIP on the primary; Pacemaker with PAF, fence_ipmilan
 

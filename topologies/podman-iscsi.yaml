@@ -1,6 +1,6 @@
 # yaml-language-server: $schema=topology.schema.json
 # A Podman container with its site on an iSCSI disk. The application is declared in
-# harness/fenceline/daemons/podman.yaml.
+# harness/fenceline/applications/podman.yaml.
 name: podman-iscsi
 description: Two nodes and a storage host; a container of Podman on ext4 on iSCSI, VIP; Pacemaker, fence_ipmilan
 

@@ -451,8 +451,8 @@ def _end_on_sigterm(config: pytest.Config) -> None:
 
 
 def _make_pool(config: pytest.Config) -> ClusterPool:
+    from fenceline.bring_up.cluster import ClusterOptions
     from fenceline.core.progress import Progress
-    from fenceline.provision.cluster import ClusterOptions
     from fenceline.scenario.pool import ClusterPool
 
     if _is_attached(config):

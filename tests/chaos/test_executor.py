@@ -11,6 +11,7 @@ from unittest.mock import Mock
 
 import pytest
 
+from fenceline.bring_up.cluster import ClusterOptions
 from fenceline.chaos.episode import EpisodeRunner
 from fenceline.chaos.executor import ScheduleExecutor, run_chaos
 from fenceline.chaos.history import open_chaos_history
@@ -27,7 +28,6 @@ from fenceline.machines.virtual.clock import VirtualClock
 from fenceline.model.impact import Impact
 from fenceline.model.verdict import Verdict
 from fenceline.observe.log import EventLog
-from fenceline.provision.cluster import ClusterOptions
 from fenceline.scenario.pool import ClusterPool
 from tests.clocks import WAIT_TIMEOUT_S
 from tests.fakes import FakeCluster, make_cluster, make_context

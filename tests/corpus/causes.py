@@ -10,8 +10,8 @@ import re
 import sys
 from pathlib import Path
 
+from fenceline.diagnosis.run_record import RunRecord, load_run_record
 from fenceline.model import node_logs
-from fenceline.report.run_record import RunRecord, load_run_record
 from tests.corpus import DATA, runs
 
 CAUSES = DATA / "causes"

@@ -7,10 +7,10 @@ import socket
 import paramiko
 import pytest
 
+from fenceline.bring_up.builder import Secrets
 from fenceline.core.clock import HOST_CLOCK
 from fenceline.fencing import virsh
 from fenceline.model.fencing import BMC_USER
-from fenceline.provision.builder import Secrets
 from tests.clocks import WAIT_TIMEOUT_S
 
 NODES = ("rs-01", "rs-02")

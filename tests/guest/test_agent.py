@@ -288,7 +288,7 @@ def test_a_preempted_key_is_reported(tmp_path, pipe):
 
 
 def test_a_virtual_machine_has_its_address_and_its_port_where_it_runs(pipe, monkeypatch):
-    from fenceline.daemons.virtual_machine import watch
+    from fenceline.applications.virtual_machine import watch
 
     monkeypatch.setitem(sys.modules, "machinewatch", watch)  # as the seed puts it beside the agent
     monkeypatch.setattr(watch.MachineWatch, "start", lambda _: None)  # it would outlive the test

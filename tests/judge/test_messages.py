@@ -8,11 +8,11 @@ import itertools
 import pytest
 
 from fenceline.chaos.findings.incidents import findings_of
+from fenceline.diagnosis.result_text import violations
+from fenceline.diagnosis.run_record import RunRecord
 from fenceline.judge import History, judge
 from fenceline.judge.verdict import judge_history
 from fenceline.model.verdict import CheckResult, ExemptionUse, Problem
-from fenceline.report.run_record import RunRecord
-from fenceline.report.tables import violations
 from tests.corpus import ROOT, runs
 from tests.judge.logs import green, topology
 

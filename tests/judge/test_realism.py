@@ -6,6 +6,7 @@ from dataclasses import replace
 
 import pytest
 
+from fenceline.diagnosis.result_text import headline, lead_text
 from fenceline.judge import History
 from fenceline.judge.expectations.decision import decide
 from fenceline.judge.pending import pending_items
@@ -15,7 +16,7 @@ from fenceline.model.event import EndpointReply, Expectation, Reply, repeatable_
 from fenceline.model.impact import Impact
 from fenceline.model.load import parse_topology
 from fenceline.model.verdict import Verdict
-from fenceline.report.tables import conditions_text, downtime_text, failover_durations, headline, lead_text
+from fenceline.report.tables import conditions_text, downtime_text, failover_durations
 from tests.judge.logs import VIP, A, B, Log, green, ns, topology
 
 

@@ -86,7 +86,7 @@ kvm.kvm_usable = lambda image: (True, "")
 from fenceline.core.progress import Progress
 from fenceline.model.load import load_topology
 from fenceline.observe.log import EventLog
-from fenceline.provision.cluster import ClusterOptions, ProvisionedCluster
+from fenceline.bring_up.cluster import ClusterOptions, ProvisionedCluster
 def write_line(line):
     print(line)
     if " machines on " in line:

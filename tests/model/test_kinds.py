@@ -339,7 +339,7 @@ def test_no_code_outside_their_folder_names_an_application(kind):
     for path in FILES:
         name = str(path.relative_to(ROOT))
         # config/ reads users' files, which name applications.
-        if not name.startswith(("harness/fenceline/daemons/", "harness/fenceline/config/")) and (
+        if not name.startswith(("harness/fenceline/applications/", "harness/fenceline/config/")) and (
             name not in DAEMONS_ALLOWED
         ):
             assert daemon_references(path.read_text(), kind) == [], name
@@ -351,7 +351,7 @@ def test_a_reference_to_an_application_is_detected(kind):
         f'if service.daemon.name == "{kind}":',
         f"name in ('x', '{kind}')",
         f'DAEMON_KINDS["{kind}"].port',
-        f"from fenceline.daemons import x, {kind.replace('-', '_')}",
+        f"from fenceline.applications import x, {kind.replace('-', '_')}",
     ):
         assert daemon_references(text, kind)
 
@@ -374,7 +374,7 @@ DAEMON_KINDS.register(Grinder.name, Grinder())
 """
 DAEMON_CHECK = """
 import json, yaml
-from fenceline.daemons.seeding import seed_daemon
+from fenceline.applications.seeding import seed_daemon
 from fenceline.guest.seed import SeedDisk
 from fenceline.model.load import TopologyError, find_topology, parse_topology
 raw = yaml.safe_load(find_topology("web-iscsi").read_text())

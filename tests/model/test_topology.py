@@ -11,7 +11,7 @@ from pathlib import Path
 import pytest
 import yaml
 
-from fenceline.daemons import haproxy, mariadb, nfs_server
+from fenceline.applications import haproxy, mariadb, nfs_server
 from fenceline.model import consistency, fencing_rules, load, stack_rules
 from fenceline.model.load import (
     TOPOLOGY_DIR,

@@ -7,16 +7,10 @@ from html.parser import HTMLParser
 
 import pytest
 
+from fenceline.diagnosis.result_text import headline
 from fenceline.model.verdict import CheckResult, Incident, Judgement, Outage, Phase, Verdict
 from fenceline.report.pages import phases_html, results_html
-from fenceline.report.tables import (
-    closing_text,
-    downtime_text,
-    headline,
-    phases_gap,
-    results_table_text,
-    shown_seconds,
-)
+from fenceline.report.tables import closing_text, downtime_text, phases_gap, results_table_text, shown_seconds
 from tests.report import sample
 
 NASTY = "<script>alert(1)</script> & \x1b[2J\nnext"

@@ -6,14 +6,14 @@ from types import SimpleNamespace
 
 import pytest
 
+from fenceline.bring_up.cluster import ClusterOptions
+from fenceline.bring_up.snapshots import SavedState, Snapshot
 from fenceline.core.errors import ClusterError, MachineError
 from fenceline.core.progress import Progress
 from fenceline.faults import make_fault
 from fenceline.machines.protocol import Power
 from fenceline.model.load import load_topology
 from fenceline.model.verdict import CheckResult, Judgement, Verdict
-from fenceline.provision.cluster import ClusterOptions
-from fenceline.provision.snapshots import SavedState, Snapshot
 from fenceline.scenario import pool as pool_module
 from fenceline.scenario.pool import ClusterPool, reset_placement
 from fenceline.stacks.keepalived.stack import KeepalivedStack

@@ -8,13 +8,13 @@ from types import SimpleNamespace
 
 import pytest
 
+from fenceline.bring_up.guests import versions_in
 from fenceline.core.errors import HostError, MachineError
 from fenceline.judge.verdict import judge_folder
 from fenceline.machines.virtual.clock import VirtualClock
 from fenceline.model.load import load_topology
 from fenceline.model.verdict import Verdict
 from fenceline.observe.log import EventLog
-from fenceline.provision.guests import versions_in
 from fenceline.scenario.run import Run, RunInfo
 from tests.fakes import fake_image
 from tests.judge import logs

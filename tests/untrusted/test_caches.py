@@ -8,8 +8,8 @@ import shutil
 
 import pytest
 
+from fenceline.applications.virtual_machine.program import program
 from fenceline.core.places import cache_dir
-from fenceline.daemons.virtual_machine.program import program
 from fenceline.machines.image import guest_image
 from fenceline.machines.image.rootfs import ROOTFS_SIZE
 from fenceline.machines.virtual import kernel_build

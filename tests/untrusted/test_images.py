@@ -7,8 +7,8 @@ import subprocess
 
 import pytest
 
+from fenceline.applications import tables
 from fenceline.core.errors import FencelineError
-from fenceline.daemons import tables
 from fenceline.machines.image.guest_image import GuestImage, unpacked_programs
 from tests.untrusted.inputs import SECRET
 

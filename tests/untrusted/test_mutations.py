@@ -19,19 +19,19 @@ from types import SimpleNamespace
 import pytest
 import yaml
 
+from fenceline.applications import tables
+from fenceline.bring_up.access import write_access
+from fenceline.bring_up.builder import MachinePlan, Secrets
 from fenceline.chaos.feature_writer import FailingSchedule, feature_text
 from fenceline.chaos.generation.generator import ScheduleGenerator
 from fenceline.chaos.profile import load_profile
 from fenceline.chaos.schedule import check_schedule, dump_schedule, topology_of
 from fenceline.cli.commands.chaos import load_schedule_or_run
 from fenceline.core.errors import FencelineError
-from fenceline.daemons import tables
 from fenceline.machines.image import rootfs
 from fenceline.machines.image.guest_image import ensure_image, recipe_key
 from fenceline.model import documents
 from fenceline.model.load import TOPOLOGY_DIR, TopologyError, load_topology, merged
-from fenceline.provision.access import write_access
-from fenceline.provision.builder import MachinePlan, Secrets
 from fenceline.scenario.run import Run
 from fenceline.stacks.base import make_stack
 from tests.untrusted.inputs import SECRET
@@ -223,7 +223,7 @@ def attempt(observer, project, host, tmp_path, monkeypatch):
     monkeypatch.setattr(sys, "dont_write_bytecode", True)
     monkeypatch.setattr(subprocess, "run", observer.run)
     monkeypatch.setattr(tables, "extract", lambda image, folder: None)
-    monkeypatch.setattr("fenceline.daemons.virtual_machine.machine.program", lambda: b"")
+    monkeypatch.setattr("fenceline.applications.virtual_machine.machine.program", lambda: b"")
     monkeypatch.setattr("fenceline.guest.seed._tar", lambda files: b"")  # it works in memory, and takes long
     output, file = tmp_path / "output", project / "input.yaml"
     file.write_text("mutant")

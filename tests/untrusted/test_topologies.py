@@ -6,10 +6,10 @@ import os
 
 import pytest
 
+from fenceline.applications import tables
 from fenceline.cli import main
 from fenceline.core.errors import FencelineError
 from fenceline.core.trust import ALLOW_PATH
-from fenceline.daemons import tables
 from fenceline.guest.seed import SeedDisk
 from fenceline.machines.image import rootfs
 from fenceline.machines.image.guest_image import ImageError, ensure_image

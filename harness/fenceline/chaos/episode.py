@@ -217,9 +217,9 @@ class EpisodeRunner:
 
         An error here must not lose the verdict.
         """
+        from fenceline.diagnosis.run_record import load_run_record
         from fenceline.report import history
         from fenceline.report.run_page import write_run_page
-        from fenceline.report.run_record import load_run_record
         from fenceline.report.timeline import SVG_FILE, timeline_svg
 
         context.progress(f"verdict {judgement.verdict}: {judgement.reason}")
@@ -246,7 +246,7 @@ def saved_outcome(folder: Path) -> Outcome:
     Raises:
         OSError, ValueError, TopologyError: See ``load_run_record``.
     """
-    from fenceline.report.run_record import load_run_record
+    from fenceline.diagnosis.run_record import load_run_record
 
     run = load_run_record(folder)
     findings = findings_of(run) if run.judgement.verdict is Verdict.FAIL else ()

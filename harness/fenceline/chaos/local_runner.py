@@ -6,13 +6,13 @@ from collections.abc import Callable, Iterator
 from contextlib import closing, contextmanager
 from pathlib import Path
 
+from fenceline.bring_up.cluster import ClusterOptions
 from fenceline.chaos.episode import EpisodeRunner
 from fenceline.core.errors import HostError
 from fenceline.core.progress import Progress
 from fenceline.core.project import Project
 from fenceline.faults.requirements import local_environment, unmet_requirements
 from fenceline.machines.drivers import driver_names
-from fenceline.provision.cluster import ClusterOptions
 from fenceline.scenario.pool import ClusterPool
 
 

@@ -1,6 +1,6 @@
 """A running cluster as steps and faults see it: its machines, its software, its observers and its health.
 
-``fenceline.provision`` builds such a cluster, and ``fenceline.attach`` connects to one that already exists.
+``fenceline.bring_up`` builds such a cluster, and ``fenceline.attach`` connects to one that already exists.
 """
 
 from __future__ import annotations

@@ -361,7 +361,7 @@ class StackModel(Strict):
         raise NotImplementedError
 
     def diagnosis(self, failure: Any) -> Any:
-        """Return a ``fenceline.report.explanation.diagnosis.Diagnosis`` of the ``failure`` of a run, or None."""
+        """Return a ``fenceline.diagnosis.base.Diagnosis`` of the ``failure`` of a run, or None."""
         return None
 
     def complete_provisioning(self, topology: TopologyView, sessions: Mapping[str, Any]) -> list[str]:

@@ -212,7 +212,7 @@ class StorageKind:
         return None
 
     def diagnosis(self, failure: Any) -> Any:
-        """Return a ``fenceline.report.explanation.diagnosis.Diagnosis`` of the ``failure`` of a run, or None."""
+        """Return a ``fenceline.diagnosis.base.Diagnosis`` of the ``failure`` of a run, or None."""
         return None
 
     def health_problems(self, cluster: Any) -> list[str]:

@@ -13,9 +13,9 @@ from collections.abc import Callable
 from functools import partial
 from typing import Any, Protocol
 
+from fenceline.applications.declared import placeholder_values
 from fenceline.core.clock import Clock, Flag, Task, paced
 from fenceline.core.errors import FencelineError
-from fenceline.daemons.declared import placeholder_values
 from fenceline.machines.network.frame_layout import address_family
 from fenceline.machines.network.protocols import Sockets
 from fenceline.model.declared_daemons import AgentResource, RecordRequest, fill_markers

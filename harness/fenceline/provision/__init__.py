@@ -1,1 +1,1 @@
-"""Builds a cluster: networks, machines, virtual fence devices and software."""
+"""Runs the user's playbook or script on blank machines, discovers the cluster that it built, and caches the disks."""

@@ -12,6 +12,7 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any
 
+from fenceline.diagnosis.result_text import bystander_text, violation_text, worst_failover
 from fenceline.judge import judge, load_run
 from fenceline.judge.figures import DIFFERENCES
 from fenceline.judge.registry import INVARIANTS
@@ -21,7 +22,6 @@ from fenceline.model.load import TopologyError
 from fenceline.model.run_folder import AlteredRunError, read_run_facts, reporting_bad_events
 from fenceline.model.verdict import Harm, Judgement, Verdict, time_scale_text
 from fenceline.report.pages import render
-from fenceline.report.tables import bystander_text, violation_text, worst_failover
 from fenceline.report.timeline import timeline_svg
 
 #: Each verdict in words for a reader who did not write the scenario.

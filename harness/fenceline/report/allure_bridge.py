@@ -31,6 +31,7 @@ from allure_pytest.utils import get_status, get_status_details
 
 from fenceline.core.distribution import DISTRIBUTION
 from fenceline.core.repetition import REPETITION_PARAMETER, repetition_seed
+from fenceline.diagnosis.result_text import worst_failover
 from fenceline.model.run_folder import read_run_facts, without_repetition
 from fenceline.model.verdict import Judgement, Verdict, time_scale_text
 from fenceline.report import history
@@ -38,7 +39,7 @@ from fenceline.report.allure_metadata import GATE_CHECK, with_category, write_me
 from fenceline.report.allure_results import POINT, REPETITION, RUN_LABEL, merge_runs, read_results, run_folders
 from fenceline.report.attachments import LOGGER, attach_run_files, is_active
 from fenceline.report.stats import run_failover_time
-from fenceline.report.tables import conditions_text, failover_durations, worst_failover
+from fenceline.report.tables import conditions_text, failover_durations
 
 EXAMPLE = "_pytest_bdd_example"  # pytest-bdd's name for the row of an Examples table
 _TOPOLOGY = re.compile(r'topology "([^"]+)"')

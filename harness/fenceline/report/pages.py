@@ -12,19 +12,10 @@ from typing import Any
 
 from jinja2 import Environment, FileSystemLoader, StrictUndefined
 
+from fenceline.diagnosis.result_text import headline, outage_text, violations
 from fenceline.model.verdict import Judgement, Outage, Phase, Verdict
 from fenceline.report.drawing import palette
-from fenceline.report.tables import (
-    detail_text,
-    endpoint_texts,
-    exemption_rows,
-    gap_text,
-    headline,
-    outage_text,
-    routed_texts,
-    shown_seconds,
-    violations,
-)
+from fenceline.report.tables import detail_text, endpoint_texts, exemption_rows, gap_text, routed_texts, shown_seconds
 
 _TEMPLATES = Path(__file__).with_name("templates")
 

@@ -11,18 +11,19 @@ from typing import Any
 import yaml
 
 from fenceline.core.paths import replace_file
+from fenceline.diagnosis.links import VIOLATION
+from fenceline.diagnosis.merged_log import LogLine, merged_log
+from fenceline.diagnosis.result_text import violations
+from fenceline.diagnosis.run_record import RunRecord, load_run_record
 from fenceline.model.log_format import LEVELS
 from fenceline.model.topology import Topology
 from fenceline.model.verdict import Verdict
 from fenceline.report.drawing import lanes
 from fenceline.report.explanation.account import explain
 from fenceline.report.explanation.commands import next_commands
-from fenceline.report.explanation.links import VIOLATION
 from fenceline.report.explanation.terminal import opening_of
-from fenceline.report.merged_log import LogLine, merged_log
 from fenceline.report.pages import render, template_file
-from fenceline.report.run_record import RunRecord, load_run_record
-from fenceline.report.tables import closing_text, data_loss_texts, violations
+from fenceline.report.tables import closing_text, data_loss_texts
 from fenceline.report.timeline import timeline_svg, write_timeline
 from fenceline.report.viewer.trace import TRACE_FILE, trace_of
 from fenceline.report.viewer.tracks import Track, legend_of, proofs_of, step_bars, tracks_of

@@ -11,6 +11,7 @@ from collections.abc import Iterable
 from pathlib import Path
 
 from fenceline.core.paths import replace_file
+from fenceline.diagnosis.result_text import headline, lead_text, outage_text
 from fenceline.judge.timeline.history import History
 from fenceline.model.event import Event
 from fenceline.model.topology import Topology
@@ -20,7 +21,7 @@ from fenceline.report.drawing.client_lanes import draw_client
 from fenceline.report.drawing.frame import LEFT, PLOT_WIDTH, RIGHT_EDGE, WIDTH, Frame
 from fenceline.report.drawing.node_lanes import draw_node
 from fenceline.report.drawing.svg import BOLD_FACTOR, FONT, clean, fit, text_width, wrap
-from fenceline.report.tables import gap_text, headline, lead_text, outage_text, shown_seconds
+from fenceline.report.tables import gap_text, shown_seconds
 
 MAX_FAULT_ROWS = 12
 MAX_OUTAGE_SUMS = 4

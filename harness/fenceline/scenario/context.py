@@ -9,6 +9,7 @@ from functools import partial
 from pathlib import Path
 from typing import Any
 
+from fenceline.bring_up.on_demand import provisioned
 from fenceline.cluster.cluster import Cluster
 from fenceline.core.clock import Clock
 from fenceline.core.errors import ClusterError, ClusterSilent, FaultError, FencelineError, Timeout
@@ -19,7 +20,6 @@ from fenceline.model.load import load_with_overrides, stable_name
 from fenceline.model.topology import Topology
 from fenceline.model.variation import varied_changes
 from fenceline.model.verdict import Judgement
-from fenceline.provision.on_demand import provisioned
 from fenceline.scenario.anchors import Anchors
 from fenceline.scenario.ending import heal_and_recover, reason_to_skip_recovery, settle
 from fenceline.scenario.faults import ScenarioFaults

@@ -14,6 +14,7 @@ from fenceline.attach.live_topology import live_topology
 from fenceline.attach.settings import AttachError, load_settings
 from fenceline.attach.stop import LiveLog
 from fenceline.attach.supervision import Supervision, abort_probe_problem
+from fenceline.bring_up.cluster import ClusterOptions
 from fenceline.cluster.cluster import Cluster
 from fenceline.core.errors import FencelineError, RunStopped
 from fenceline.core.paths import confined
@@ -24,7 +25,6 @@ from fenceline.judge.registry import INVARIANTS
 from fenceline.model.load import load_topology
 from fenceline.model.topology import Topology
 from fenceline.model.verdict import Judgement, Verdict
-from fenceline.provision.cluster import ClusterOptions
 from fenceline.scenario.ending import heal_and_recover
 from fenceline.scenario.live_plan import LivePlan, plan_scenario
 from fenceline.scenario.pool import ClusterPool

@@ -15,6 +15,9 @@ from functools import partial
 from pathlib import Path
 from typing import Any, cast
 
+from fenceline.bring_up.cluster import ClusterOptions, ProvisionedCluster
+from fenceline.bring_up.guests import Guests
+from fenceline.bring_up.snapshots import Snapshot, publish
 from fenceline.cluster.cluster import Cluster
 from fenceline.core.errors import ClusterError, FencelineError, HostError, MachineError, StartFailed
 from fenceline.core.interrupts import uninterrupted
@@ -28,9 +31,6 @@ from fenceline.model.load import dump_topology
 from fenceline.model.topology import Service, Topology
 from fenceline.model.verdict import Judgement
 from fenceline.observe.log import EventLog
-from fenceline.provision.cluster import ClusterOptions, ProvisionedCluster
-from fenceline.provision.guests import Guests
-from fenceline.provision.snapshots import Snapshot, publish
 from fenceline.scenario.run import Run, RunInfo
 
 

@@ -79,10 +79,10 @@ def reraise_interrupt(error: BaseException) -> None:
 
 def report_result(item: pytest.Item, context: ScenarioContext, judgement: Judgement, failed: bool) -> None:
     """Report the result of a scenario. If it ``failed``, collect the guests' logs and stash ``FAILURE_TEXT``."""
+    from fenceline.diagnosis.run_record import load_run_record
     from fenceline.report.allure_bridge import attach_run
     from fenceline.report.explanation.terminal import failure_text
     from fenceline.report.run_page import write_run_files
-    from fenceline.report.run_record import load_run_record
     from fenceline.report.tables import closing_text, conditions_text, downtime_text, exemptions_text, unwrapped
 
     folder, progress = context.run.folder, context.pool.progress
@@ -113,8 +113,9 @@ def report_result(item: pytest.Item, context: ScenarioContext, judgement: Judgem
 
 def _result_line(item: pytest.Item, context: ScenarioContext, judgement: Judgement, failed: bool) -> str:
     """Return the verdict and the title. A pass also gets its downtime, its budget, and all that qualifies it."""
+    from fenceline.diagnosis.result_text import headline, worst_failover
     from fenceline.judge.timeline.resources import serves_clients
-    from fenceline.report.tables import data_loss_texts, headline, worst_failover
+    from fenceline.report.tables import data_loss_texts
 
     if failed:
         return f"{'ERROR' if judgement.verdict is Verdict.PASS else judgement.verdict} {_title(item, context)}"
@@ -131,7 +132,7 @@ def show_failure_text(item: pytest.Item, report: pytest.TestReport, error: BaseE
 
     It replaces the traceback, unless ``error`` comes from somebody's own step or is a bug in Fenceline.
     """
-    from fenceline.provision.on_demand import ProvisionError
+    from fenceline.bring_up.on_demand import ProvisionError
 
     text = printable(error.message) if isinstance(error, ProvisionError) else item.stash.get(FAILURE_TEXT, "")
     if not text:

@@ -18,6 +18,7 @@ from datetime import UTC, datetime
 from pathlib import Path
 from typing import Any
 
+from fenceline.bring_up.guests import merge_versions
 from fenceline.cluster.cluster import Cluster
 from fenceline.core.build import build_facts
 from fenceline.core.code_hash import code_key
@@ -49,7 +50,6 @@ from fenceline.model.topology import Topology
 from fenceline.model.verdict import CheckResult, Judgement, Verdict
 from fenceline.observe.log import EventLog
 from fenceline.observe.node_logs import NodeLogs
-from fenceline.provision.guests import merge_versions
 
 
 def software_fingerprint(driver: str, topology: Topology) -> dict[str, Any]:

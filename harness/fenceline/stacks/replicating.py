@@ -10,8 +10,10 @@ from abc import abstractmethod
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass
 
+from fenceline.applications.seeding import seed_daemon
 from fenceline.core.errors import ClusterError
-from fenceline.daemons.seeding import seed_daemon
+from fenceline.diagnosis.base import Cause, Wait
+from fenceline.diagnosis.failure import Failure, cited
 from fenceline.guest.seed import SeedDisk
 from fenceline.judge.timeline.history import times_of
 from fenceline.judge.timeline.intervals import Span
@@ -19,8 +21,6 @@ from fenceline.judge.timeline.resources import vip_key
 from fenceline.model.addressing import address, device, vip_with_prefix
 from fenceline.model.replicating_stack import ADVERT_INTERVAL_S
 from fenceline.model.topology import Topology
-from fenceline.report.explanation.diagnosis import Cause, Wait
-from fenceline.report.explanation.failure import Failure, cited
 from fenceline.stacks.base import SessionStack
 from fenceline.stacks.state import ClusterState, MemberState, ResourceState
 

@@ -9,10 +9,10 @@ from collections.abc import Mapping
 from pathlib import Path
 from types import MappingProxyType
 
+from fenceline.applications import tables
 from fenceline.core.errors import HostError
 from fenceline.core.paths import confined, create_file
 from fenceline.core.places import search_path
-from fenceline.daemons import tables
 from fenceline.model.filesystems import EXPORT_DIRECTORY
 from fenceline.model.strict import guest_path
 from fenceline.model.topology import Topology

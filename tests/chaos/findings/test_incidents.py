@@ -12,11 +12,11 @@ from fenceline.chaos.findings.finding import Finding
 from fenceline.chaos.findings.incidents import findings_of
 from fenceline.chaos.outcome import checked_outcome, outcome_to_json
 from fenceline.core.clock import SECOND
+from fenceline.diagnosis.run_record import RunRecord
 from fenceline.judge.timeline.history import History
 from fenceline.model.event import Event
 from fenceline.model.load import load_topology
 from fenceline.model.verdict import CheckResult, Judgement, Problem, Verdict
-from fenceline.report.run_record import RunRecord
 from tests.corpus import causes
 
 A, B = "rs-01", "rs-02"

@@ -9,12 +9,12 @@ from pathlib import Path
 
 import pytest
 
+from fenceline.bring_up.cluster import ClusterOptions, ProvisionedCluster
 from fenceline.machines.drivers import make_clock
 from fenceline.machines.image.guest_image import find_image
 from fenceline.machines.virtual.kernel_build import find_kernel
 from fenceline.model.load import load_with_overrides
 from fenceline.observe.log import EventLog
-from fenceline.provision.cluster import ClusterOptions, ProvisionedCluster
 from tests.fabrics import skip_unless
 from tests.machines.contract_helpers import libvirt_rig, spec  # noqa: F401 - the first is a fixture
 

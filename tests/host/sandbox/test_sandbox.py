@@ -9,6 +9,7 @@ from pathlib import Path
 
 import pytest
 
+from fenceline.bring_up.cluster import ProvisionedCluster
 from fenceline.core.errors import HostError
 from fenceline.core.paths import remove_folder
 from fenceline.core.trust import NO_SANDBOX
@@ -16,7 +17,6 @@ from fenceline.host import process
 from fenceline.host import sandbox as module
 from fenceline.host.sandbox import SANDBOX_ID, Sandbox, program_pid
 from fenceline.observe.log import EventLog
-from fenceline.provision.cluster import ProvisionedCluster
 from tests.clocks import WAIT_TIMEOUT_S, eventually
 from tests.host.sandbox.conftest import SECRET
 

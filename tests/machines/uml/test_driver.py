@@ -15,6 +15,7 @@ from types import SimpleNamespace
 
 import pytest
 
+from fenceline.bring_up.guests import versions_in
 from fenceline.core.errors import HostError, MachineError
 from fenceline.core.trust import NO_SANDBOX
 from fenceline.guest.seed import SeedDisk
@@ -25,7 +26,6 @@ from fenceline.machines.protocol import DriverContext, MachineSpec, Nic, Power
 from fenceline.machines.uml.driver import UmlDriver
 from fenceline.observe.log import EventLog
 from fenceline.observe.loop import ObserverLoop
-from fenceline.provision.guests import versions_in
 from tests.clocks import WAIT_TIMEOUT_S, eventually
 from tests.fakes import fake_image, read_chunk
 

@@ -4,10 +4,10 @@ from __future__ import annotations
 
 import json
 
+from fenceline.diagnosis.run_record import RunRecord, load_run_record
 from fenceline.model.event import DECISION_SOURCE, Event
 from fenceline.model.impact import Impact
 from fenceline.model.load import dump_topology
-from fenceline.report.run_record import RunRecord, load_run_record
 from tests.judge import logs
 from tests.judge.logs import A, B, Log
 

@@ -4,10 +4,10 @@ from __future__ import annotations
 
 import pytest
 
+from fenceline.diagnosis.run_record import RunRecord
 from fenceline.report.explanation.account import explain
 from fenceline.report.explanation.commands import next_commands
 from fenceline.report.explanation.terminal import failure_text
-from fenceline.report.run_record import RunRecord
 from tests.judge import logs
 from tests.judge.logs import A, B, Log
 from tests.report.explanation.account_helpers import decide, double_mount, outage, saved

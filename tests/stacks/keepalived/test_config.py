@@ -4,8 +4,8 @@ import subprocess
 
 import pytest
 
+from fenceline.applications.nginx import seed_real_server
 from fenceline.core.errors import ClusterError
-from fenceline.daemons.nginx import seed_real_server
 from fenceline.guest.seed import SeedDisk
 from fenceline.model.load import TopologyError, load_topology, merged, parse_topology
 from fenceline.stacks.keepalived import config

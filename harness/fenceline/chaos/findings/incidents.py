@@ -12,17 +12,17 @@ from fenceline.chaos.findings.finding import Finding, Violation, longest
 from fenceline.chaos.states import StateTracker
 from fenceline.core.clock import SECOND
 from fenceline.core.terminal import one_line, printable
+from fenceline.diagnosis.advice import advice_for
+from fenceline.diagnosis.failure import failure_at, problems_of
+from fenceline.diagnosis.opening import diagnose, diagnoses_of
+from fenceline.diagnosis.result_text import violations
+from fenceline.diagnosis.run_record import RunRecord
 from fenceline.judge.registry import INVARIANTS
 from fenceline.judge.timeline.fault_records import FaultRecord, fault_records
 from fenceline.judge.timeline.intervals import Span
 from fenceline.model.event import Event
 from fenceline.model.topology import Topology
 from fenceline.model.verdict import CheckResult, Harm, Problem, Verdict
-from fenceline.report.explanation.advice import advice_for
-from fenceline.report.explanation.failure import failure_at, problems_of
-from fenceline.report.explanation.opening import diagnose, diagnoses_of
-from fenceline.report.run_record import RunRecord
-from fenceline.report.tables import violations
 
 #: A fault counts as just healed for this long.
 _JUST_HEALED_NS = 5 * SECOND

@@ -48,8 +48,8 @@ def log_progress(line: str) -> None:
 
 def provisioned_topology(name: str) -> Topology:
     """Return the topology ``name``. Run its playbook or script first, unless the cache has the result."""
+    from fenceline.bring_up.on_demand import provisioned
     from fenceline.model.load import load_topology
-    from fenceline.provision.on_demand import provisioned
 
     return provisioned(lambda: load_topology(name, current_project().topologies), Progress(log_progress))
 

@@ -13,9 +13,9 @@ from fenceline.cli.commands.runs import NoRunError, reading_run, run_folder
 
 def logs(args: argparse.Namespace) -> int:
     """Print the merged log of a run. Return 1 if no line matches."""
+    from fenceline.diagnosis.merged_log import merged_log
+    from fenceline.diagnosis.run_record import load_run_record
     from fenceline.model.log_format import LEVELS
-    from fenceline.report.merged_log import merged_log
-    from fenceline.report.run_record import load_run_record
 
     folder = run_folder(args.run_folder, runs_dir(args.runs_dir))
     with reading_run(folder):

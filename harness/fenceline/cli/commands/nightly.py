@@ -53,14 +53,14 @@ from fenceline.core.errors import HostError
 from fenceline.core.interrupts import uninterrupted
 from fenceline.core.paths import confined, replace_file
 from fenceline.core.project import Project, current_project
+from fenceline.diagnosis.result_text import violations
+from fenceline.diagnosis.run_record import load_run_record
 from fenceline.model.load import name_for_schedules
 from fenceline.replay.saved_run import trusted_test
 from fenceline.report.allure_html import RESULTS
 from fenceline.report.explanation.commands import pytest_options
 from fenceline.report.history import NAME
 from fenceline.report.retention import delete_expired
-from fenceline.report.run_record import load_run_record
-from fenceline.report.tables import violations
 from fenceline.scenario.project_topologies import tested_topology_names
 
 

@@ -24,10 +24,10 @@ def provision(args: argparse.Namespace) -> int:
     """
     import yaml
 
+    from fenceline.bring_up.cached_disks import cached_result
+    from fenceline.bring_up.on_demand import run_provision
     from fenceline.core.paths import write_output
     from fenceline.model.load import load_blank_topology, stable_name
-    from fenceline.provision.cached_disks import cached_result
-    from fenceline.provision.on_demand import run_provision
 
     folders = current_project().topologies
     if args.feature and Path(args.feature).exists():

@@ -12,12 +12,12 @@ import sys
 from pathlib import Path
 from typing import NoReturn
 
+from fenceline.bring_up.access import ENTER, HOSTS, SSH_CONFIG
 from fenceline.core.errors import ClusterError, HostError
 from fenceline.core.places import search_path
 from fenceline.lab import control
 from fenceline.model.load import load_run_topology
 from fenceline.model.topology import Topology
-from fenceline.provision.access import ENTER, HOSTS, SSH_CONFIG
 
 _COMMAND_TIMEOUT_S = 3600.0  # In real time, because a simulation can be slow on a busy host.
 #: Runs in a private mount namespace. It makes machine names resolve, and lets ssh work without options.

@@ -12,6 +12,7 @@ from collections.abc import Collection, Iterable, Iterator
 from itertools import product
 from typing import Any
 
+from fenceline.applications.nfs_server import NFS_SETUP
 from fenceline.config.adopt.adoption import CONFIG, Adoption
 from fenceline.config.adopt.dispositions import Dispositions
 from fenceline.config.adopt.fencing import Fencing, uses_sbd
@@ -48,7 +49,6 @@ from fenceline.config.source.failover_budget import Durations, failover_budget, 
 from fenceline.config.source.placement import allowed_nodes, is_leftover, units_on_replicas
 from fenceline.config.source.source_config import SourceConfig
 from fenceline.core.errors import FencelineError
-from fenceline.daemons.nfs_server import NFS_SETUP
 from fenceline.model.addressing import address
 from fenceline.model.hardware import HARDWARE
 from fenceline.model.topology import Topology

@@ -6,8 +6,8 @@ import shlex
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Annotated, Any, ClassVar, cast
 
+from fenceline.applications.nginx import config_path
 from fenceline.core.errors import FaultError
-from fenceline.daemons.nginx import config_path
 from fenceline.faults.admin.cluster_software import FAMILY  # noqa: F401 - its section in docs/reference/faults.md
 from fenceline.faults.base import OnNode, fault
 from fenceline.faults.claims import Claim

@@ -8,11 +8,8 @@ from __future__ import annotations
 from collections import defaultdict
 from dataclasses import dataclass, replace
 
-from fenceline.judge.timeline.causes import COMMAND
-from fenceline.judge.timeline.fault_records import FaultRecord
-from fenceline.judge.timeline.intervals import Span
-from fenceline.report.explanation.failure import failure_of
-from fenceline.report.explanation.links import (
+from fenceline.diagnosis.failure import failure_of
+from fenceline.diagnosis.links import (
     ACTION,
     DECISION,
     DETECTION,
@@ -22,10 +19,13 @@ from fenceline.report.explanation.links import (
     Link,
     links_during,
 )
-from fenceline.report.explanation.opening import opening
-from fenceline.report.merged_log import fault_text
-from fenceline.report.run_record import RunRecord
-from fenceline.report.tables import violation_text, violations
+from fenceline.diagnosis.merged_log import fault_text
+from fenceline.diagnosis.opening import opening
+from fenceline.diagnosis.result_text import violation_text, violations
+from fenceline.diagnosis.run_record import RunRecord
+from fenceline.judge.timeline.causes import COMMAND
+from fenceline.judge.timeline.fault_records import FaultRecord
+from fenceline.judge.timeline.intervals import Span
 
 MAX_LINKS, MAX_VIOLATIONS, MAX_LOG_LINES = 10, 3, 3
 

@@ -8,8 +8,8 @@ import shlex
 from pathlib import Path
 from typing import Any
 
-from fenceline.report.run_record import RunRecord
-from fenceline.report.tables import violations
+from fenceline.diagnosis.result_text import violations
+from fenceline.diagnosis.run_record import RunRecord
 
 _SCHEDULE_FILE = "schedule.yaml"
 

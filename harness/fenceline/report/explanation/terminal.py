@@ -5,18 +5,18 @@ from __future__ import annotations
 import textwrap
 from dataclasses import replace
 
+from fenceline.diagnosis.links import VIOLATION
+from fenceline.diagnosis.opening import is_near_budget
+from fenceline.diagnosis.result_text import lead_text
+from fenceline.diagnosis.run_record import RunRecord
 from fenceline.model.verdict import Judgement, Verdict
 from fenceline.report.explanation.account import Account, explain
 from fenceline.report.explanation.commands import next_commands
-from fenceline.report.explanation.links import VIOLATION
-from fenceline.report.explanation.opening import is_near_budget
-from fenceline.report.run_record import RunRecord
 from fenceline.report.tables import (
     TEXT_WIDTH,
     conditions_text,
     downtime_text,
     exemptions_text,
-    lead_text,
     results_table_text,
     unwrapped,
 )

@@ -8,13 +8,13 @@ from dataclasses import dataclass
 from itertools import pairwise
 
 from fenceline.core.clock import SECOND
+from fenceline.diagnosis.result_text import violations
+from fenceline.diagnosis.run_record import RunRecord
 from fenceline.judge.timeline.history import History
 from fenceline.judge.timeline.intervals import Key
 from fenceline.judge.timeline.registers import OK, WRITE, operations_of
 from fenceline.judge.timeline.resources import all_resource_keys, exclusive_mounts, exclusive_ports, resource_keys
 from fenceline.report.drawing import lanes
-from fenceline.report.run_record import RunRecord
-from fenceline.report.tables import violations
 
 #: {kind of resource: (the name of its lane, the invariant that allows only one holder)}, in the order shown.
 _KINDS = {

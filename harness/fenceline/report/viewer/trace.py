@@ -5,8 +5,8 @@ from __future__ import annotations
 from collections.abc import Iterator
 from typing import Any
 
-from fenceline.report.merged_log import LogLine
-from fenceline.report.run_record import RunRecord
+from fenceline.diagnosis.merged_log import LogLine
+from fenceline.diagnosis.run_record import RunRecord
 from fenceline.report.viewer.tracks import Track
 
 TRACE_FILE = "trace.json.gz"

@@ -6,16 +6,17 @@ from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass
 from itertools import cycle, groupby
 
+from fenceline.diagnosis.links import timed_decisions
+from fenceline.diagnosis.merged_log import filled
+from fenceline.diagnosis.result_text import outage_text, violation_text, violations
+from fenceline.diagnosis.run_record import RunRecord
 from fenceline.judge.timeline.intervals import Span
 from fenceline.judge.timeline.registers import describe_operation
 from fenceline.model.event import Append, RegisterOperation, Reply, Request, Step
 from fenceline.model.verdict import Incident
 from fenceline.report.drawing import lanes, palette
-from fenceline.report.explanation.links import timed_decisions
-from fenceline.report.merged_log import filled
-from fenceline.report.run_record import RunRecord
 from fenceline.report.stats import Duration
-from fenceline.report.tables import detail_text, outage_text, violation_text, violations
+from fenceline.report.tables import detail_text
 from fenceline.report.viewer.holders import Holders, holders_of
 
 #: Colours as (fill, text).

@@ -1,4 +1,4 @@
-# See fenceline.report.explanation.advice.
+# See fenceline.diagnosis.advice.
 member-detection:
   purpose: The dead time keeps a short pause or packet loss from starting a takeover.
   try:

@@ -5,12 +5,12 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from fenceline.core.clock import SECOND
+from fenceline.diagnosis.base import Cause, Diagnosis, Wait, listed
+from fenceline.diagnosis.failure import cited
+from fenceline.diagnosis.links import SLOW_S
+from fenceline.diagnosis.merged_log import filled
 from fenceline.judge.timeline.history import first_ns
 from fenceline.judge.timeline.intervals import FOREVER, Span
-from fenceline.report.explanation.diagnosis import Cause, Diagnosis, Wait, listed
-from fenceline.report.explanation.failure import cited
-from fenceline.report.explanation.links import SLOW_S
-from fenceline.report.merged_log import filled
 
 
 class HeartbeatDiagnosis(Diagnosis):

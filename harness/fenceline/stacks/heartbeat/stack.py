@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from collections.abc import Callable, Mapping
 
+from fenceline.applications.seeding import agent_parameters, seed_daemon
 from fenceline.core.key_derivation import derive_bytes
-from fenceline.daemons.seeding import agent_parameters, seed_daemon
 from fenceline.guest.seed import SeedDisk
 from fenceline.guest.ssh import Session
 from fenceline.model.storage import storage_kinds_in

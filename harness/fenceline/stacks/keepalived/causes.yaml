@@ -1,4 +1,4 @@
-# See fenceline.report.explanation.advice.
+# See fenceline.diagnosis.advice.
 member-detection:
   purpose: The backup waits for three advertisements, so that one lost packet does not give the address two owners.
   try:

@@ -7,14 +7,14 @@ from collections.abc import Iterator
 from itertools import zip_longest
 
 from fenceline.core.clock import SECOND
+from fenceline.diagnosis.base import Cause, Diagnosis, Wait, listed
+from fenceline.diagnosis.failure import cited
+from fenceline.diagnosis.merged_log import filled
 from fenceline.judge.timeline.history import first, first_ns, times_of
 from fenceline.judge.timeline.intervals import FOREVER, IntervalSet, Span
 from fenceline.judge.timeline.node_states import ON
 from fenceline.judge.timeline.resources import vip_key
 from fenceline.model.event import Decision
-from fenceline.report.explanation.diagnosis import Cause, Diagnosis, Wait, listed
-from fenceline.report.explanation.failure import cited
-from fenceline.report.merged_log import filled
 
 _CONF = "keepalived.conf"
 

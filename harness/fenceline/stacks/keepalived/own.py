@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from fenceline.daemons.seeding import seed_daemon
+from fenceline.applications.seeding import seed_daemon
 from fenceline.guest.seed import SeedDisk
 from fenceline.model.topology import Service
 from fenceline.stacks.keepalived import config, status

@@ -10,8 +10,8 @@ from __future__ import annotations
 
 from xml.etree import ElementTree as ET
 
-from fenceline.daemons import declared
-from fenceline.daemons.seeding import EXPORT_AGENT, agent_parameters, export_parameters
+from fenceline.applications import declared
+from fenceline.applications.seeding import EXPORT_AGENT, agent_parameters, export_parameters
 from fenceline.model.addressing import vip_with_prefix
 from fenceline.model.common_impacts import MONITOR_TIMEOUT_S
 from fenceline.model.declared_daemons import AgentResource

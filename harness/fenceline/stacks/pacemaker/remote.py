@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from xml.etree import ElementTree as ET
 
-from fenceline.daemons.seeding import seed_daemon
+from fenceline.applications.seeding import seed_daemon
 from fenceline.guest.seed import SeedDisk
 from fenceline.model.addressing import address
 from fenceline.model.topology import Topology

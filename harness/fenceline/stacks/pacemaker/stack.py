@@ -7,9 +7,9 @@ import shlex
 from collections.abc import Callable, Mapping
 from xml.etree import ElementTree as ET
 
+from fenceline.applications.seeding import seed_daemon
 from fenceline.core.errors import CommandFailed, FailoverUnknown, FencelineError, UnreadableOutput
 from fenceline.core.key_derivation import derive_bytes
-from fenceline.daemons.seeding import seed_daemon
 from fenceline.guest.seed import SeedDisk
 from fenceline.guest.ssh import Session
 from fenceline.model.fencing import SBD

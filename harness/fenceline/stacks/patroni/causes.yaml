@@ -1,4 +1,4 @@
-# See fenceline.report.explanation.advice.
+# See fenceline.diagnosis.advice.
 member-detection: &timeouts
   purpose: These times let the leader survive a short outage of etcd or the network.
   try:

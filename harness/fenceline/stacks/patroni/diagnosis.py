@@ -5,12 +5,12 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from fenceline.core.clock import SECOND
+from fenceline.diagnosis.base import Cause, Diagnosis, Wait, joined, listed
+from fenceline.diagnosis.failure import cited, shortened
 from fenceline.judge.timeline.history import first, first_ns, times_of
 from fenceline.judge.timeline.intervals import FOREVER, Span
 from fenceline.model.event import Event, PoweredOff
 from fenceline.model.node_logs import LIVE
-from fenceline.report.explanation.diagnosis import Cause, Diagnosis, Wait, joined, listed
-from fenceline.report.explanation.failure import cited, shortened
 from fenceline.stacks.replicating import vip_waits
 
 _PROMOTED = "promoted self to leader|acquired session lock as a leader"

@@ -1,4 +1,4 @@
-# See fenceline.report.explanation.advice.
+# See fenceline.diagnosis.advice.
 member-detection:
   purpose: The timeout keeps a short pause from starting a failover.
   try:

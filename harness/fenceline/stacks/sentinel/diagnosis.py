@@ -5,13 +5,13 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from fenceline.core.clock import SECOND
+from fenceline.diagnosis.base import Cause, Diagnosis, Wait, listed
+from fenceline.diagnosis.failure import cited, shortened
+from fenceline.diagnosis.observed_causes import unflushed
 from fenceline.judge.timeline.history import first, first_ns
 from fenceline.judge.timeline.intervals import FOREVER, Span
 from fenceline.model.event import LoggedLine, Request, Resumed, events_of
 from fenceline.model.node_logs import LIVE
-from fenceline.report.explanation.diagnosis import Cause, Diagnosis, Wait, listed
-from fenceline.report.explanation.failure import cited, shortened
-from fenceline.report.explanation.observed_causes import unflushed
 from fenceline.stacks.replicating import vip_waits
 
 

@@ -1,4 +1,4 @@
-# See fenceline.report.explanation.advice.
+# See fenceline.diagnosis.advice.
 drbd-peer-detection:
   purpose: These timeouts keep a short delay of the peer from ending the replication.
   try:

@@ -4,12 +4,12 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
+from fenceline.diagnosis.base import Cause, Diagnosis, Wait
+from fenceline.diagnosis.failure import cited
+from fenceline.diagnosis.merged_log import filled
 from fenceline.judge.timeline.history import first_ns
 from fenceline.judge.timeline.intervals import Span
 from fenceline.model.event import DrbdConnection, DrbdDisk, DrbdHandler, DrbdRole, E, is_baseline
-from fenceline.report.explanation.diagnosis import Cause, Diagnosis, Wait
-from fenceline.report.explanation.failure import cited
-from fenceline.report.merged_log import filled
 
 
 class DrbdDiagnosis(Diagnosis):

@@ -1,4 +1,4 @@
-# See fenceline.report.explanation.advice.
+# See fenceline.diagnosis.advice.
 iscsi-path-timeout:
   purpose: These timeouts keep a short loss of the path from failing I/O.
   try:

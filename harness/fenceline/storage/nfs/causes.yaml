@@ -1,3 +1,3 @@
-# See fenceline.report.explanation.advice.
+# See fenceline.diagnosis.advice.
 nfs-server-silent:
   purpose: Long timeouts keep a restart of the server from getting its clients fenced.

@@ -4,11 +4,11 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
+from fenceline.diagnosis.base import Cause, Diagnosis, Wait
+from fenceline.diagnosis.observed_causes import unflushed
 from fenceline.judge.timeline.history import first_ns
 from fenceline.judge.timeline.intervals import Span
 from fenceline.model.event import PoweredOff
-from fenceline.report.explanation.diagnosis import Cause, Diagnosis, Wait
-from fenceline.report.explanation.observed_causes import unflushed
 
 
 class NfsDiagnosis(Diagnosis):

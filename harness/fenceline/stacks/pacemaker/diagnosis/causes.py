@@ -7,6 +7,10 @@ from collections.abc import Iterator
 from itertools import combinations, pairwise
 
 from fenceline.core.clock import SECOND
+from fenceline.diagnosis.base import Cause, Diagnosis, Wait, listed
+from fenceline.diagnosis.failure import Failure, cited
+from fenceline.diagnosis.merged_log import filled
+from fenceline.diagnosis.observed_causes import UNFLUSHED, unflushed
 from fenceline.judge.timeline.fencings import fencing_events
 from fenceline.judge.timeline.history import first, times_of
 from fenceline.judge.timeline.impairment import impact_at
@@ -17,10 +21,6 @@ from fenceline.model.booleans import PACEMAKER
 from fenceline.model.event import PoweredOff, View
 from fenceline.model.node_logs import LIVE
 from fenceline.model.survivability import connected_partitions
-from fenceline.report.explanation.diagnosis import Cause, Diagnosis, Wait, listed
-from fenceline.report.explanation.failure import Failure, cited
-from fenceline.report.explanation.observed_causes import UNFLUSHED, unflushed
-from fenceline.report.merged_log import filled
 from fenceline.stacks.pacemaker.diagnosis.fencing import Fencings
 from fenceline.stacks.pacemaker.diagnosis.monitoring import Monitoring
 from fenceline.stacks.pacemaker.diagnosis.placement import Placement

@@ -1,4 +1,4 @@
-# See fenceline.report.explanation.advice.
+# See fenceline.diagnosis.advice.
 
 # -- membership and quorum --
 member-detection: &token

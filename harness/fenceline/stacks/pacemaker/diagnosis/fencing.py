@@ -6,13 +6,13 @@ from collections.abc import Iterator
 from itertools import pairwise
 
 from fenceline.core.clock import SECOND
+from fenceline.diagnosis.base import Cause, Wait, listed
+from fenceline.diagnosis.failure import REPORT_DELAY_NS, Failure, cited
 from fenceline.judge.timeline.fencings import fencing_events
 from fenceline.judge.timeline.history import first, first_ns
 from fenceline.judge.timeline.intervals import FOREVER, Span
 from fenceline.judge.timeline.node_states import OFF, PAUSED
 from fenceline.model.event import Decision, Resumed, View
-from fenceline.report.explanation.diagnosis import Cause, Wait, listed
-from fenceline.report.explanation.failure import REPORT_DELAY_NS, Failure, cited
 from fenceline.stacks.pacemaker.diagnosis.scheduler_input import Cib, SchedulerInputs, explaining, quoted
 
 #: No node boots and fences its peer within this time, so two such fencings were requested together.

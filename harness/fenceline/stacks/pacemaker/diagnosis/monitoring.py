@@ -5,13 +5,13 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from fenceline.core.clock import SECOND
+from fenceline.diagnosis.base import Cause, Wait, listed
+from fenceline.diagnosis.failure import Failure
+from fenceline.diagnosis.links import SLOW_S
 from fenceline.judge.timeline.history import first, first_ns
 from fenceline.judge.timeline.intervals import Ended, IntervalSet, Span
 from fenceline.judge.timeline.resources import resource_keys
 from fenceline.model.booleans import PACEMAKER
-from fenceline.report.explanation.diagnosis import Cause, Wait, listed
-from fenceline.report.explanation.failure import Failure
-from fenceline.report.explanation.links import SLOW_S
 from fenceline.stacks.pacemaker.diagnosis.placement import score_of
 from fenceline.stacks.pacemaker.diagnosis.resources import ServiceResources
 from fenceline.stacks.pacemaker.diagnosis.scheduler_input import Cib, interval_s, quoted

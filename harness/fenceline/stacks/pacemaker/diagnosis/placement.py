@@ -7,8 +7,8 @@ import re
 from collections.abc import Iterable, Iterator
 from xml.etree import ElementTree as ET
 
+from fenceline.diagnosis.base import Cause, listed
 from fenceline.model.booleans import PACEMAKER
-from fenceline.report.explanation.diagnosis import Cause, listed
 from fenceline.stacks.pacemaker.diagnosis.scheduler_input import Cib, quoted
 
 INFINITY = 1_000_000

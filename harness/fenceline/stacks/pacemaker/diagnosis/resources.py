@@ -6,18 +6,18 @@ import re
 from collections.abc import Iterator
 from typing import cast
 
+from fenceline.applications.declared import PREPARE_AGENT
 from fenceline.core.clock import SECOND
-from fenceline.daemons.declared import PREPARE_AGENT
+from fenceline.diagnosis.base import Cause, Wait, joined, listed
+from fenceline.diagnosis.failure import Failure
+from fenceline.diagnosis.links import SLOW_S, timed_decisions
+from fenceline.diagnosis.merged_log import filled
+from fenceline.diagnosis.new_lines import sounds_like_error
 from fenceline.judge.timeline.history import first
 from fenceline.judge.timeline.intervals import FOREVER, Span
 from fenceline.judge.timeline.resource_actions import resource_names
 from fenceline.model.booleans import PACEMAKER
 from fenceline.model.event import Decision
-from fenceline.report.explanation.diagnosis import Cause, Wait, joined, listed
-from fenceline.report.explanation.failure import Failure
-from fenceline.report.explanation.links import SLOW_S, timed_decisions
-from fenceline.report.explanation.new_lines import sounds_like_error
-from fenceline.report.merged_log import filled
 from fenceline.stacks.pacemaker.diagnosis.placement import Placement
 from fenceline.stacks.pacemaker.diagnosis.scheduler_input import SchedulerInputs, explaining, quoted
 from fenceline.stacks.pacemaker.settings import PacemakerSettings

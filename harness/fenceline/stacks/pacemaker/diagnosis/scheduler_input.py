@@ -9,11 +9,11 @@ from collections import Counter
 from collections.abc import Iterator
 from xml.etree import ElementTree as ET
 
+from fenceline.diagnosis.failure import shortened
+from fenceline.diagnosis.run_record import RunRecord
 from fenceline.judge.timeline.intervals import Span
 from fenceline.model.node_logs import CLUSTER_FOLDER
 from fenceline.model.run_folder import read_run_file
-from fenceline.report.explanation.failure import shortened
-from fenceline.report.run_record import RunRecord
 
 _MAX_BYTES = 16 * 2**20
 _ENDLESS_S = 1e9

@@ -1,0 +1,1 @@
+"""Builds a cluster: networks, machines, virtual fence devices and software."""

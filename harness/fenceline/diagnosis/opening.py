@@ -1,0 +1,159 @@
+"""The first sentences of an account: the harm, its cause, and the settings to look at."""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from collections.abc import Iterator
+from itertools import chain
+
+from fenceline.core.clock import SECOND
+from fenceline.diagnosis.advice import advice_for
+from fenceline.diagnosis.base import Cause, Diagnosis, listed
+from fenceline.diagnosis.failure import Failure
+from fenceline.diagnosis.observed_causes import ObservedCauses
+from fenceline.diagnosis.result_text import lead_text, violations
+from fenceline.judge.timeline.history import first
+from fenceline.model.event import ArpSent, FaultHealed, Step
+from fenceline.model.storage import storage_kinds_in
+from fenceline.model.verdict import Harm, Judgement, Verdict
+
+#: The least shares of an outage for a wait that is named, and for all ordinary waits that are named.
+_MIN_SHARE, _MIN_EXPLAINED = 0.15, 0.4
+#: More waits do not fit into a sentence.
+_MAX_NAMED = 3
+#: A shorter obstacle is just a state that the cluster passes through.
+_MIN_OBSTACLE_S = 0.5
+_NOT_SHOWN = "The run does not show the cause"
+
+
+def opening(failure: Failure) -> tuple[str, ...]:
+    """Return sentences on the harm, on its cause or that the run does not show it, and on the settings."""
+    run = failure.run
+    return lead_text(run.judgement, run.history.has("reply")).rstrip(".") + ".", *diagnose(failure)[1]
+
+
+def diagnose(failure: Failure) -> tuple[Cause | None, tuple[str, ...]]:
+    """Return the cause of ``failure`` if the run shows it, and the sentences that explain it."""
+    judgement = failure.run.judgement
+    is_violated = bool(violations(judgement))
+    try:
+        cause = first(_causes(failure)) if failure.service else None
+    except (ValueError, TypeError, LookupError, OverflowError) as error:  # the guests' logs may hold anything
+        return None, (f"The search for the cause failed: {error!r}.",)
+    if cause is None:
+        return None, (f"{_NOT_SHOWN}{_longest_phase(failure)}.",) if is_violated else ()
+    label = ("Cause" if failure.harm else "Possible cause") if is_violated else "Longest wait"
+    if not cause.settings or not (is_violated or is_near_budget(judgement)):
+        return cause, (f"{label}: {cause.text}.",)
+    purpose = advice_for(cause, diagnoses_of(failure)).purpose
+    return cause, (f"{label}: {cause.text}.", f"Look at {cause.settings}. {purpose}".strip())
+
+
+def is_near_budget(judgement: Judgement) -> bool:
+    """Return whether the run is undecided only about its failover budget, so that the longest wait is of interest."""
+    deciding = judgement.deciding_result
+    return judgement.verdict is Verdict.UNKNOWN and deciding is not None and deciding.check == "failover budget"
+
+
+def diagnoses_of(failure: Failure) -> list[Diagnosis]:
+    """Return the diagnoses of the storage, of the stack, and of Fenceline's own observations."""
+    topology = failure.history.topology
+    storage = [found for kind in storage_kinds_in(topology) if (found := kind.diagnosis(failure))]
+    return [*storage, topology.stack.diagnosis(failure) or Diagnosis(failure), ObservedCauses(failure)]
+
+
+def _causes(failure: Failure) -> Iterator[Cause]:
+    *storage, stack, _ = diagnoses = diagnoses_of(failure)
+    match failure.harm:
+        case Harm.DOWNTIME:
+            if _has_stayed(failure):
+                yield from stack.why_not_moved()
+            elif failure.incident:
+                yield from _longest_wait(failure, diagnoses)
+        case Harm.NO_FENCING:
+            yield from _longest_wait(failure, [stack])
+        case Harm.PLACEMENT:
+            yield from stack.why_not_moved()
+        case Harm.NO_QUORUM:
+            yield from stack.why_ran_without_quorum()
+        case Harm.INTERRUPTION:
+            yield from chain.from_iterable(diagnosis.why_interrupted() for diagnosis in diagnoses)
+        case Harm.TWO_OWNERS:
+            yield from chain.from_iterable(diagnosis.why_two_owners() for diagnosis in diagnoses)
+        case Harm.DATA_LOSS:
+            yield from chain.from_iterable(diagnosis.why_data_lost() for diagnosis in diagnoses)
+        case Harm.NO_RECOVERY:
+            yield from chain.from_iterable(diagnosis.why_not_recovered() for diagnosis in diagnoses)
+        case Harm.UNANNOUNCED:
+            yield from _unannounced(failure, stack)
+        case None if failure.problem.kind == "failed":
+            # A user's step may check anything, such as data that no client of Fenceline wrote.
+            yield from chain.from_iterable(diagnosis.why_data_lost() for diagnosis in storage)
+
+
+def _has_stayed(failure: Failure) -> bool:
+    """Return whether a step waited in vain for a move, while the service answered on one node."""
+    incident = failure.incident
+    if incident is None:
+        return True
+    begins = [step for step in failure.history.of(Step) if step.status == "begin"]
+    step_ns = max((step.t_ns for step in begins if step.t_ns <= failure.problem.start_ns), default=0)
+    answered_ns = failure.problem.start_ns - max(failure.end_ns, step_ns)
+    is_brief = incident.seconds * SECOND < answered_ns
+    is_earlier = any(failure.end_ns < healed.t_ns <= step_ns for healed in failure.history.of(FaultHealed))
+    return is_brief and (is_earlier or failure.owner_at(failure.problem.start_ns) == failure.old_owner)
+
+
+def _longest_wait(failure: Failure, diagnoses: list[Diagnosis]) -> Iterator[Cause]:
+    """Divide the downtime among the waits, and yield the obstacle that remained, or else what took longest."""
+    unexplained, total_s = failure.downtime, failure.down_s(failure.downtime)
+    seconds: dict[Cause, float] = defaultdict(float)
+    obstacles, triggers, last_ns = set(), [], failure.end_ns - SECOND // 10
+    is_over = failure.incident is not None and failure.incident.end_ns == failure.end_ns
+    for wait in chain.from_iterable(diagnosis.waits() for diagnosis in diagnoses):
+        share = unexplained & [wait.span]
+        if wait.is_obstacle and share.holds_at(last_ns) and not is_over:
+            yield wait.cause
+            return
+        unexplained -= share
+        seconds[wait.cause] += failure.down_s(share)
+        obstacles |= {wait.cause} if wait.is_obstacle else set()
+        triggers += [wait.cause] * wait.is_trigger
+    if _returned_with_its_node(failure):
+        yield from sorted(
+            (cause for cause in seconds if cause in obstacles and seconds[cause] > _MIN_OBSTACLE_S),
+            key=lambda cause: -seconds[cause],
+        )
+    large = [cause for cause in seconds if seconds[cause] > max(_MIN_SHARE * total_s, failure.down_s(unexplained))]
+    large = sorted(large, key=lambda cause: -seconds[cause] * (2 if cause in obstacles else 1))[:_MAX_NAMED]
+    named = [cause for cause in large if 2 * seconds[cause] > seconds[large[0]]]
+    if sum(seconds[cause] for cause in named) > _MIN_EXPLAINED * total_s or obstacles.intersection(named):
+        chain_of_causes = [*(cause for cause in triggers[:1] if cause not in named and seconds[cause]), *named]
+        text = "; and ".join(f"for {seconds[cause]:.1f} s, {cause.text}" for cause in chain_of_causes)
+        yield Cause(named[0].name, text, listed(*(cause.settings for cause in chain_of_causes)))
+
+
+def _returned_with_its_node(failure: Failure) -> bool:
+    """Return whether no other node took over, so that the outage lasted until the owner had booted again."""
+    owner = failure.old_owner
+    return bool(owner and failure.owner_at(failure.end_ns) == owner and failure.history.boots(owner, failure.outage))
+
+
+def _unannounced(failure: Failure, stack: Diagnosis) -> Iterator[Cause]:
+    node, span = failure.owner_at(stack.aftermath.end_ns), stack.aftermath
+    sent = [event for event in failure.history.of(ArpSent) if event.node == node and event.t_ns in span]
+    if node != failure.old_owner and failure.history.has("wire.watch"):
+        fate = "its announcements did not reach the router" if sent else "did not announce it"
+        text = f"{node} took the address, but {fate}, so neighbours kept the old owner's MAC address"
+        yield Cause(
+            "unannounced",
+            text + ("" if sent else failure.complaint(span, node, ["arp"])),
+            stack.announcement_settings(),
+        )
+
+
+def _longest_phase(failure: Failure) -> str:
+    if failure.incident is None or not failure.incident.phases or _has_stayed(failure):
+        return ""
+    phase = max(failure.incident.phases, key=lambda phase: phase.seconds)
+    return f'; the longest phase of the outage was "{phase.name}", with {phase.seconds:.1f} s'

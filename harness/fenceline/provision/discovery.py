@@ -1,0 +1,157 @@
+"""Describes the cluster that a playbook or script has built, for the observers and the judge.
+
+As for ``fenceline attach``, the members' configuration is adopted, which gives the expectations. The addresses, disks
+and applications of that test cluster are then replaced by those that the machines have.
+"""
+
+from __future__ import annotations
+
+import json
+import re
+from dataclasses import dataclass
+from typing import Any, cast
+
+import yaml
+
+from fenceline.attach.discovery import CIB, Member, configuration_files
+from fenceline.attach.relay import RelaySession
+from fenceline.bring_up.cluster import ProvisionedCluster
+from fenceline.bring_up.on_demand import ProvisionError
+from fenceline.config.adopt.project_builder import make_project
+from fenceline.config.formats.patroni import parse_patroni, section
+from fenceline.config.formats.source import Source
+from fenceline.config.lint.output import format_text
+from fenceline.config.source.failover_budget import Budget
+from fenceline.config.source.input_files import classify_sources
+from fenceline.core.masking import mask
+from fenceline.core.progress import Progress
+from fenceline.core.terminal import one_line
+from fenceline.model.stack import STACKS
+from fenceline.model.storage import storage_kinds_in
+from fenceline.model.topology_fields import TopologyFields
+from fenceline.provision.services import Services
+
+_SETTLE_TIMEOUT_S = 180
+_HAS_DC = "timeout 10 crmadmin --dc_lookup | grep -q ': .'"
+_PATRONI_FILE = r"cat $(tr '\0' '\n' </proc/$(pgrep -ox patroni)/cmdline | grep -E '\.ya?ml$') </dev/null"
+_PATRONI_API = "http://127.0.0.1:8008/config"
+_PATRONI_SETTINGS = f"curl -fsm 5 {_PATRONI_API}"
+
+
+@dataclass(frozen=True)
+class Discovery:
+    """The sections of the topology, the ``files`` that the stack needs later, and what will not be tested."""
+
+    description: dict[str, Any]
+    budget: Budget
+    files: dict[str, str]
+    not_tested: list[str]
+
+
+def discover(cluster: ProvisionedCluster, progress: Progress) -> Discovery:
+    """Examine the members of the blank ``cluster``, and report the diagnostics of their configuration as progress.
+
+    Raises:
+        FencelineError: If they form no cluster that Fenceline can observe.
+    """
+    blank = cluster.topology
+
+    def members() -> dict[str, Member]:  # a Member remembers its addresses and sockets
+        return {node: Member(cast(RelaySession, cluster.session(node))) for node in blank.cluster_nodes}
+
+    files = _configuration(cluster, members())
+    project = make_project(classify_sources([Source(name, text) for name, text in files.items()]), blank.name)
+    for line in mask(format_text(project.diagnostics, ())).splitlines():
+        progress(one_line(line))
+    names = sorted(project.machines or project.topology.cluster_nodes)
+    if names != sorted(blank.cluster_nodes):
+        raise ProvisionError(
+            f"the cluster has the members {', '.join(names)}, but the topology has {', '.join(blank.cluster_nodes)}: "
+            "give the members the names of the machines, and other machines another role"
+        )
+    adopted = yaml.safe_load(project.files[f"topologies/{project.topology.name}.yaml"][0])
+    description = {key: adopted[key] for key in ("form_deadline", "fencing") if key in adopted}
+    description |= {"stack": _stack(blank, adopted["stack"], members()), "storage": _storage(blank, adopted)}
+    machines = json.loads(blank.model_dump_json())
+    with_storage = TopologyFields.model_validate(machines | {"storage": description["storage"]})
+    services = Services(cluster, with_storage, project, members, files)
+    description["services"] = services.describe(adopted["services"], description["stack"])
+    for text in services.warnings:
+        progress(f"warning: {text}")
+    topology = TopologyFields.model_validate(machines | description)
+    progress(f"found {topology.stack.kind} with {', '.join(topology.services)}; preparing it for the observers")
+    added = topology.stack.complete_provisioning(topology, {node: cluster.session(node) for node in topology.nodes})
+    not_tested = [one_line(text) for text in (*services.not_tested, *added)]
+    return Discovery(description, project.budget, {CIB: files[CIB]} if CIB in files else {}, not_tested)
+
+
+def _configuration(cluster: ProvisionedCluster, members: dict[str, Member]) -> dict[str, str]:
+    """Wait until the cluster has settled, and return {name: text} for its configuration."""
+
+    def runs(process: str) -> bool:
+        stopped = [node for node, member in members.items() if not member.output(f"pgrep -x {process}")]
+        if 0 < len(stopped) < len(members):
+            raise ProvisionError(
+                f"{process} does not run on {', '.join(stopped)}: start it on every member, or give that machine "
+                "another role than cluster"
+            )
+        return not stopped
+
+    first = next(iter(members.values()))
+    if runs("pacemakerd"):
+        cluster.poll(lambda: first.session.run(_HAS_DC, check=False).ok, _SETTLE_TIMEOUT_S, "a DC", interval_s=1.0)
+        first.session.run(f"crm_resource --wait --timeout={_SETTLE_TIMEOUT_S}s", _SETTLE_TIMEOUT_S + 30, check=False)
+    elif runs("patroni"):
+        cluster.poll(lambda: bool(first.output(_PATRONI_SETTINGS)), _SETTLE_TIMEOUT_S, _PATRONI_API, interval_s=1.0)
+        return {f"{node}/patroni.yml": _patroni_file(node, member, first) for node, member in members.items()}
+    elif not runs("keepalived"):
+        raise ProvisionError(
+            "neither Pacemaker, keepalived nor Patroni runs on the members: the playbook or script must start the "
+            "cluster; check that provision.groups has the groups of its plays"
+        )
+    return configuration_files(list(members.values()))
+
+
+def _patroni_file(node: str, member: Member, api_member: Member) -> str:
+    """Return the file of ``member``, with the dynamic settings that Patroni on ``api_member`` reports.
+
+    Those in the file count only at the first start. ``patronictl edit-config`` changes them afterwards.
+    """
+    document = parse_patroni(Source(f"{node}/patroni.yml", member.session.run(_PATRONI_FILE).out))
+    settings = parse_patroni(Source(_PATRONI_API, api_member.session.run(_PATRONI_SETTINGS).out))
+    return yaml.safe_dump(document | {"bootstrap": section(document, "bootstrap") | {"dcs": settings}}, sort_keys=False)
+
+
+def _stack(blank: TopologyFields, adopted: dict[str, Any], members: dict[str, Member]) -> dict[str, Any]:
+    stack: dict[str, Any] = {key: value for key, value in adopted.items() if key != "config"}
+    stack["provisioned"] = True
+    if not STACKS[stack["kind"]].on_corosync:
+        return stack
+    node, member = next(iter(members.items()))
+    links = re.findall(r"^\s*(?:addr|id)\s*=\s*(\S+)", member.output("corosync-cfgtool -s; true"), re.MULTILINE)
+    networks = {str(own.ip): name for _, own in member.addresses for name in blank.networks_of(node)
+                if blank.networks[name].contains(own.ip)}  # fmt: skip
+    if not links or not all(link in networks for link in links):
+        raise ProvisionError(
+            f"Corosync on {node} uses {one_line(', '.join(links)) or 'no address'}: use addresses of the topology's "
+            "networks"
+        )
+    stack["links"] = list(dict.fromkeys(networks[link] for link in links))
+    if "device" in stack["quorum"]:
+        stack["quorum"]["device"] = next(iter(blank.nodes_with("quorum-device")), None)
+    return stack
+
+
+def _storage(blank: TopologyFields, adopted: dict[str, Any]) -> dict[str, Any]:
+    """Return the topology's storage, with the settings that the configuration has for the replicated disks."""
+    storage: dict[str, Any] = blank.storage.model_dump(mode="json")
+    for kind in (kind for kind in storage_kinds_in(blank) if kind.promotes):
+        configured = {disk["name"]: disk for disk in adopted.get("storage", {}).get(kind.name, ())}
+        for disk in storage[kind.name]:
+            if disk["name"] not in configured:
+                raise ProvisionError(
+                    f"{kind.disks_path}: the members have no {kind.disk_noun} {disk['name']!r}, but "
+                    f"{', '.join(configured) or 'none'}: give the disk the same name"
+                )
+            disk |= {key: value for key, value in configured[disk["name"]].items() if key not in ("size", "network")}
+    return storage

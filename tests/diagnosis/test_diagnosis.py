@@ -1,0 +1,78 @@
+"""The opening sentences of real failed runs name the cause that was planted, and nothing that the run does not show."""
+
+from __future__ import annotations
+
+import bz2
+import shutil
+from dataclasses import replace
+
+import pytest
+import yaml
+
+from fenceline.diagnosis.new_lines import NewLines
+from fenceline.diagnosis.node_settings import NodeSettings
+from fenceline.judge.timeline.intervals import Span
+from fenceline.model.event import Event
+from fenceline.report.explanation.account import explain
+from tests.corpus import DATA, causes
+from tests.judge.logs import A, B, ns
+from tests.report.explanation.account_helpers import double_mount, saved
+
+CASES = yaml.safe_load((DATA / "causes.yaml").read_text())
+
+
+@pytest.mark.integration
+@pytest.mark.parametrize(
+    "name",
+    [
+        pytest.param(name, marks=[pytest.mark.xfail(strict=True, reason=case["xfail"])] if "xfail" in case else [])
+        for name, case in CASES.items()
+    ],
+)
+def test_the_opening_names_the_planted_cause(tmp_path, name):
+    opening = explain(causes.load(name, tmp_path)).opening
+    assert len(opening) <= 3
+    assert [text for text in CASES[name]["names"] if text not in " ".join(opening[1:])] == [], opening
+    assert [text for text in CASES[name].get("omits", ()) if text in " ".join(opening)] == [], opening
+
+
+def test_patroni_is_not_blamed_for_a_missing_fence_device(tmp_path):
+    assert not any("fenc" in link.text for link in explain(causes.load("patroni-lag", tmp_path)).links)
+
+
+@pytest.mark.parametrize("content", [b"not bzip2", bz2.compress(b"<cib"), bz2.compress(b"\xff"), None])
+def test_no_constraint_is_named_without_the_schedulers_input(tmp_path, content):
+    run = causes.load("leftover-ban", tmp_path)
+    for path in tmp_path.glob("cluster/*/*.bz2"):
+        path.write_bytes(content or b"")
+    if content is None:
+        shutil.rmtree(tmp_path / "cluster")
+    assert explain(run).opening[1].startswith("The run does not show the cause")
+
+
+def test_lines_of_unknown_software_rank_by_novelty_and_closeness(tmp_path):
+    lines = [
+        (2, A, "shop", "error", "cannot reach the metrics server: no such host 10.0.0.1"),
+        (10, B, "cron", "error", "job 7 failed"),
+        (11, B, "shop", "error", "cannot reach the metrics server: no such host 10.0.0.2"),
+        (12, B, "shop", "info", "listening"),
+        (13, B, "shop", "info", "the licence has expired"),
+        (14, A, "shop", "error", "permission denied"),
+    ]
+    events = [
+        Event(ns(t), source, node, "log", {"level": level, "line": text}) for t, node, source, level, text in lines
+    ]
+    ranked = NewLines(replace(saved(tmp_path, double_mount()), lines=events), ns(9)).ranked(Span(), B, ["shop"])
+    assert [line.data["line"] for line in ranked] == ["the licence has expired", "job 7 failed"]
+
+
+def test_a_setting_comes_from_the_running_software_of_the_right_node(tmp_path):
+    for node, text in (
+        (A, "/etc/a.conf:token_coefficient: 1\n/etc/a.conf:token: 2\nlive:token 3"),
+        (B, "/etc/a.conf:x 1"),
+    ):
+        (tmp_path / "logs" / node).mkdir(parents=True)
+        (tmp_path / "logs" / node / "settings.txt").write_text(text)
+    settings = NodeSettings(tmp_path, (A, B))
+    assert (settings.quote("", "token"), settings.quote("a.conf", "token")) == ("`token 3`", "`token: 2` in a.conf")
+    assert settings.quote("", "token", node=B) == ""

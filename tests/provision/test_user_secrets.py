@@ -1,0 +1,83 @@
+"""The values of an Ansible vault are found, whatever their names are."""
+
+from __future__ import annotations
+
+import json
+import shlex
+import shutil
+import subprocess
+
+import pytest
+
+from fenceline.core.masking import KnownSecrets, mask_error, mask_value
+from fenceline.model.provision import Provision
+from fenceline.provision.user_secrets import _values_in, vault_values
+
+
+@pytest.mark.integration
+@pytest.mark.skipif(shutil.which("ansible-vault") is None, reason="no Ansible: apt-get install ansible")
+def test_files_and_inline_values_are_decrypted_beside_a_vault_with_another_password(tmp_path):
+    def encrypted(text: str, key: str, *command: str) -> str:
+        (tmp_path / key).write_text(key)
+        arguments = ["ansible-vault", *command, f"--vault-password-file={key}"]
+        return subprocess.run(arguments, cwd=tmp_path, input=text, text=True, capture_output=True, check=True).stdout
+
+    (tmp_path / ".hidden").mkdir()
+    (tmp_path / ".hidden/vault.yml").write_text(encrypted("colour: [MARKER&one]\nport: 80\n", "key", "encrypt"))
+    (tmp_path / "production.yml").write_text(encrypted("a: UNUSED-value", "other-key", "encrypt"))
+    (tmp_path / "site.yml").write_text(
+        encrypted("MARKER: {two", "key", "encrypt_string", "--stdin-name=x") + "\nabc: 1"
+    )
+    provision = Provision(ansible=str(tmp_path / "site.yml"), arguments=("--vault-password-file", "key", "-v"))
+    before = set(tmp_path.iterdir())
+    secrets = KnownSecrets(vault_values(provision, (), tmp_path))
+    assert secrets.mask("colour 80 MARKER&one MARKER&amp;one MARKER%26one MARKER: {two") == "colour 80" + " ..." * 4
+    assert set(tmp_path.iterdir()) == before
+
+
+@pytest.mark.parametrize(
+    ("secret", "shown"),
+    [
+        ("MRKumläut77", r"MRKuml\xc3\xa4ut77"),
+        ("MRKumläut77", r"MRKuml\u00e4ut77"),
+        ("MRK\\back", r"MRK\x5cback"),
+        ("MRK'7\"x9", "MRK\\'7\"x9"),
+        ("MRKlong-0123456789-end", "MRKl...23456789-end"),
+        ("MRK'7x9", r"MRK'\''7x9"),
+        ("MRK'7x9", shlex.quote("MRK'7x9")[1:-1]),
+        ("MRK'7x9", "MRK''7x9"),
+        ("MRK 7 x9", "MRK+7+x9"),
+        ('MRK"ä\\7', repr(json.dumps('MRK"ä\\7'))[2:-2]),
+        ("MRK-horse-battery", "MRK-horse- [...]"),
+        pytest.param(
+            "MRKplain7Qz81xWvTq55",
+            "81xWvTq55",
+            marks=pytest.mark.xfail(strict=True, reason="pytest's diffs drop the start of a text without an ellipsis"),
+        ),
+    ],
+)
+def test_an_escaped_or_abbreviated_secret_is_masked(secret, shown):
+    assert KnownSecrets([secret]).mask(f"got {shown} here") == "got ... here"
+
+
+def test_the_quotes_around_a_secret_and_similar_words_stay():
+    assert KnownSecrets(["'MRK7'", "rs_01"]).mask("""<a b="'MRK7'"/> rs-01""") == '<a b="..."/> rs-01'
+
+
+@pytest.mark.parametrize("text", ["A=1\nexport LICENCE='MRK7x9'\n", '{\n\t"licence": "MRK7x9"\n}'])
+def test_the_values_of_an_encrypted_file_that_is_not_yaml_are_found(text):
+    assert "MRK7x9" in set(_values_in(text))
+
+
+def test_a_message_that_is_made_from_attributes_is_masked():
+    error = subprocess.CalledProcessError(1, ["login", "MRK7x9"])
+    mask_error(error, KnownSecrets(["MRK7x9"]).mask)
+    assert "MRK" not in str(error)
+
+
+def test_a_subclass_of_str_is_masked():
+    class Text(str):
+        pass
+
+    secret, other = mask_value([Text("MRK7x9"), Text("other")], KnownSecrets(["MRK7x9"]).mask)
+    assert secret == "..." and isinstance(other, Text)
