@@ -63,7 +63,8 @@ class Guests:
         # build these now: a cluster in the middle of an upgrade cannot wait for an image build
         self._upgrades = {
             node: ensure(progress.notice, overrides.merged_over(topology.upgraded_guest_of(node)), groups)
-            for node in (topology.nodes if topology.upgrade else ())
+            for node in topology.nodes
+            if topology.upgrade
         }
         self._added_packages = sorted(
             {path.name.partition("_")[0] for guest in guests.values() for path in deb_files(guest)}

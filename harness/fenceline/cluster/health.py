@@ -24,10 +24,8 @@ def health_problems(cluster: ClusterHandle) -> list[str]:
     problems = [
         f"{node} is {machine.power()}" for node, machine in cluster.machines.items() if machine.power() is not Power.ON
     ]
-    problems += [
-        f"the fault {active.fault.name} is still active"
-        for active in (cluster.faults.blocking_recovery if cluster.faults else ())
-    ]
+    if cluster.faults:
+        problems += [f"the fault {active.fault.name} is still active" for active in cluster.faults.blocking_recovery]
     if problems:
         return problems
     problems += _membership_problems(cluster)

@@ -247,7 +247,9 @@ def _observed_harm(run: RunRecord, problem: Problem) -> Harm | None:
     """Return what was wrong with the cluster when a check failed that does not say what it means."""
     history, at_ns = run.history, problem.start_ns
     for name, service in history.topology.services.items():
-        for key in ownership_keys(history.topology, name) if service.active == "one" else ():
+        if service.active != "one":
+            continue
+        for key in ownership_keys(history.topology, name):
             if len({held.node for held in history.while_running(history.held(key)) if at_ns in held.span}) > 1:
                 return Harm.TWO_OWNERS
     is_down = any(at_ns in history.span_of(incident) for incident in run.judgement.incidents)

@@ -124,9 +124,10 @@ class ClientObserver(TimedObserver):
         self._open_probes: dict[Target, list[_Probe]] = {
             target: [] for targets in self._targets.values() for target in targets
         }
-        for name in self._targets if self.kind == Reply.kind else ():
-            for other in other_endpoints(topology.services[name]):
-                self._open_probes[Target(name, None, other.address, other.port, other)] = []
+        if self.kind == Reply.kind:
+            for name in self._targets:
+                for other in other_endpoints(topology.services[name]):
+                    self._open_probes[Target(name, None, other.address, other.port, other)] = []
         self._last_ns = dict.fromkeys(self._open_probes, 0)  # when the latest probe was sent
         self._good_ns = dict.fromkeys(self._open_probes, -1)  # when the latest good reply arrived
         self._refused: set[Target] = set()  # targets whose latest probe got no connection

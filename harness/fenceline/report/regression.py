@@ -126,11 +126,10 @@ def _find(samples: list[_Sample], first_start: int) -> Regression | None:
     """Return the most certain regression that begins at the index ``first_start`` or later."""
     names = _phase_names(samples[-CONFIRMING_BUILDS:])
     # The phases share one significance level (Bonferroni).
-    steps = list(_steps(samples, first_start, 1)) or [
-        step
-        for name in (names if len(names) > 1 else ())
-        for step in _steps([sample.of_phase(name) for sample in samples], first_start, len(names))
-    ]
+    steps = list(_steps(samples, first_start, 1))
+    if not steps and len(names) > 1:
+        for name in names:
+            steps += _steps([sample.of_phase(name) for sample in samples], first_start, len(names))
     if not steps:
         return None
     _, start, builds = min(steps, key=lambda step: step[0])

@@ -18,7 +18,7 @@ from fenceline.config.formats.cib.view import Cib, Primitive
 from fenceline.config.formats.names import identifier
 from fenceline.config.source.agent_catalog import ADDRESS_AGENTS, CLOUD_ADDRESS_AGENTS
 from fenceline.config.source.fence_devices import ADDRESS_PARAMETERS, IPMI_AGENTS
-from fenceline.config.source.source_config import SourceConfig, interfaces_of, nodes_of
+from fenceline.config.source.source_config import SourceConfig, interfaces_of
 from fenceline.core.errors import FencelineError
 from fenceline.model.units import format_duration
 
@@ -67,7 +67,7 @@ class Layout:
         self._config, self._dispositions = config, dispositions
         self.names = self._machine_names()
         self.members = Members(self.names)
-        self._nodes = {self._name_of(node): node for node in (nodes_of(config.corosync) if config.corosync else ())}
+        self._nodes = {self._name_of(node): node for node in config.corosync_nodes}
         self.device: str | None = None
         self.vips: dict[str, ipaddress.IPv4Address] = {}
         self.new_addresses: dict[str, str] = {}

@@ -8,7 +8,7 @@ import re
 from fenceline.config.formats.cib.values import INFINITY, score_or_zero
 from fenceline.config.formats.cib.view import Cib, Primitive
 from fenceline.config.formats.keepalived.vrrp import ADDRESS_BLOCKS
-from fenceline.config.source.source_config import SourceConfig, nodes_of
+from fenceline.config.source.source_config import SourceConfig
 
 IPV4_ADDRESS = re.compile(r"(?<![\w.])\d{1,3}(?:\.\d{1,3}){3}(?![\w.]*\d)")
 #: For each kind of database, a pattern for its resource agents and systemd units.
@@ -69,7 +69,7 @@ def node_addresses(config: SourceConfig) -> set[str]:
     """Return the nodes' fixed addresses, as far as the input files name them."""
     addresses = {
         directive.value
-        for node in (nodes_of(config.corosync) if config.corosync else ())
+        for node in config.corosync_nodes
         for directive in node.body or ()
         if directive.name.startswith("ring")
     }

@@ -42,9 +42,7 @@ def _node_numberings(config: SourceConfig) -> Iterator[dict[str, int | None]]:
         if (address := host.last("address"))
     }
     yield {name: trailing_number(name) for name in names}
-    ucast_addresses = [
-        arguments[1] for _, arguments in (config.ha_cf[0].all("ucast") if config.ha_cf else ()) if len(arguments) > 1
-    ]
+    ucast_addresses = [words[1] for file in config.ha_cf[:1] for _, words in file.all("ucast") if len(words) > 1]
     if len(ucast_addresses) == len(names) and names == sorted(names):  # all nodes have the same lines, in node order
         yield dict(zip(names, map(trailing_number, ucast_addresses), strict=True))
 

@@ -10,7 +10,7 @@ from typing import TypeGuard
 from fenceline.config.formats.blocks import Directive, parse_blocks
 from fenceline.config.formats.cib.builder import logical_lines
 from fenceline.config.formats.cib.upgrade import upgrade_cib
-from fenceline.config.formats.cib.view import Cib
+from fenceline.config.formats.cib.view import Cib, Primitive
 from fenceline.config.formats.cluster_conf import cman_as_corosync_conf, has_services
 from fenceline.config.formats.corosync import are_listed_by_address, nodelist_nodes, parse_corosync
 from fenceline.config.formats.crm.parser import parse_crm
@@ -126,6 +126,16 @@ class SourceConfig:
         return self.cib
 
     @property
+    def resources(self) -> Sequence[Primitive]:
+        """The CIB's resources, without its fence devices. Empty without a CIB."""
+        return self.cib.resources if self.cib else ()
+
+    @property
+    def corosync_nodes(self) -> list[Directive]:
+        """The ``node`` blocks of corosync.conf. Empty without that file."""
+        return nodes_of(self.corosync) if self.corosync else []
+
+    @property
     def members(self) -> list[str]:
         """The member names, as the cluster spells them."""
         if self.cib is not None and self.cib.nodes:
@@ -148,7 +158,7 @@ class SourceConfig:
     def known_nodes(self) -> set[str]:
         """All known node names in lower case, including Corosync's where they differ from the CIB's."""
         names = [*self.cib.nodes, *self.cib.remotes] if self.cib is not None else self.members
-        corosync_names = [_node_name(node) for node in nodes_of(self.corosync)] if self.corosync is not None else []
+        corosync_names = map(_node_name, self.corosync_nodes)
         return {name.lower() for name in (*names, *corosync_names) if name}
 
     @property
@@ -395,7 +405,7 @@ def _read_crm(config: SourceConfig, source: Source) -> Element:
 
 def _count_unnamed_members(config: SourceConfig) -> int:
     """Return the number of members if only their addresses are known, or 0 if a file names them."""
-    nodes = nodes_of(config.corosync) if config.corosync is not None else []
+    nodes = config.corosync_nodes
     is_named = any(file.kind == "cib" for file in config.files) or not are_listed_by_address(nodes)
     return 0 if is_named or not set(config.members) <= {_node_name(node) for node in nodes} else len(nodes)
 

@@ -126,14 +126,15 @@ def starvation_remark(history: History, at_ns: int) -> str:
     Otherwise the cluster is responsible for what happened.
     """
     timeout_s = history.topology.stack.member_timeout_s
-    for node in history.topology.cluster_nodes if history.has("host.waited") else ():
-        for silence in (span for span in _silences(history, node, at_ns) if span.seconds >= timeout_s):
-            starved_s = longest_starvation_s(history, node, silence)
-            if starved_s > timeout_s:
-                return (
-                    f"; but the host had just kept {node} from running for {starved_s:.1f} s at a time, and a member "
-                    f"that is silent for {timeout_s:g} s is considered lost"
-                )
+    if history.has("host.waited"):
+        for node in history.topology.cluster_nodes:
+            for silence in (span for span in _silences(history, node, at_ns) if span.seconds >= timeout_s):
+                starved_s = longest_starvation_s(history, node, silence)
+                if starved_s > timeout_s:
+                    return (
+                        f"; but the host had just kept {node} from running for {starved_s:.1f} s at a time, and a "
+                        f"member that is silent for {timeout_s:g} s is considered lost"
+                    )
     for loss in (loss for loss in member_losses(history) if loss.seen.t_ns in Span(at_ns - _LOOKBACK_NS, at_ns + 1)):
         if history.of(Burst, loss.lost, Span(loss.seen.t_ns - to_ns(2 * timeout_s), loss.seen.t_ns)):
             return f"; but a program had just taken the only simulated CPU of {loss.lost}, which was then lost"

@@ -48,9 +48,10 @@ def member_losses(history: History) -> list[Loss]:
             if (view.node, node) in missing:
                 back_ns[missing.pop((view.node, node))] = view.t_ns
         # A node that has itself left is reported by the others.
-        for lost in sorted(members.get(view.node, frozenset()) - view.members if view.node in view.members else ()):
-            missing[view.node, lost] = len(losses)
-            losses.append((view, lost))
+        if view.node in view.members:
+            for lost in sorted(members.get(view.node, frozenset()) - view.members):
+                missing[view.node, lost] = len(losses)
+                losses.append((view, lost))
         members[view.node] = view.members
     return [Loss(view.node, lost, view, back_ns.get(index, FOREVER)) for index, (view, lost) in enumerate(losses)]
 

@@ -77,7 +77,8 @@ def _double_quorum(history: History) -> Iterator[Interval]:
     topology = history.topology
     claims = [
         (Span(view.t_ns, end.earliest_ns), view.members)
-        for node in (topology.cluster_nodes if topology.device_votes else ())
+        for node in topology.cluster_nodes
+        if topology.device_votes
         for view, end in _views_with_ends(history, node, "power.off")
         if isinstance(view, View) and view.quorate
     ]

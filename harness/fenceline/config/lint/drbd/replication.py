@@ -28,8 +28,7 @@ from fenceline.model import booleans
 def _uses_drbd(config: SourceConfig) -> bool:
     # DRBD 9 promotes a resource automatically when its device is mounted.
     by_pacemaker = any(
-        resource.type == "drbd" or resource.value("device").startswith("/dev/drbd")
-        for resource in (config.cib.resources if config.cib else ())
+        resource.type == "drbd" or resource.value("device").startswith("/dev/drbd") for resource in config.resources
     )
     by_heartbeat = any(token.startswith("drbddisk::") for _, token in haresources_tokens(config))
     by_cman = config.cluster_conf is not None and any(
@@ -176,7 +175,7 @@ def check_undefined_resources(config: SourceConfig, _budget: float) -> Iterator[
     blocks = [drbd.block for drbd in drbd_resources(config)]
     references = [
         resource.parameters["drbd_resource"]
-        for resource in (config.cib.resources if config.cib else ())
+        for resource in config.resources
         if resource.type == "drbd" and "drbd_resource" in resource.parameters
     ]
     references += [

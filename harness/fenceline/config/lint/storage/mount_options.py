@@ -18,7 +18,7 @@ def check_unsafe_mount_options(config: SourceConfig, _budget: float) -> Iterator
     """A mount option (nobarrier or soft) can silently lose writes."""
     mounted = [
         (resource.location_of("options"), resource.value("fstype"), resource.value("options"))
-        for resource in (config.cib.resources if config.cib else ())
+        for resource in config.resources
         if resource.type == "Filesystem" and "options" in resource.parameters
     ]
     mounted += [

@@ -22,7 +22,7 @@ def _failover_mount_points(config: SourceConfig) -> set[str]:
     """Return the mount points of all file systems that fail over."""
     mount_points = {
         resource.value("directory")
-        for resource in (config.cib.resources if config.cib else ())
+        for resource in config.resources
         if resource.type == "Filesystem" and resource.clone is None
     }
     mount_points |= {
@@ -39,8 +39,9 @@ def _failover_mount_points(config: SourceConfig) -> set[str]:
 
 def _exports(config: SourceConfig) -> Iterator[tuple[str, str, str]]:
     """Yield ``(location, directory, options)`` for each line of an exports file and each nfsclient of cluster.conf."""
-    is_server = any(True for _ in mounted_devices(config)) or config.cluster_conf is not None
-    for source, number, line in numbered_lines(config.service_files if is_server else ()):
+    if config.cluster_conf is None and not any(True for _ in mounted_devices(config)):
+        return  # no server
+    for source, number, line in numbered_lines(config.service_files):
         match = re.match(r"\s*\"?(/[^\s\"]*)\"?\s+(\S*\((?:[^()]*\b(?:rw|ro)\b[^()]*)\).*)", line)
         if match and not line.lstrip().startswith("#"):
             yield source.at(number), match[1], match[2]

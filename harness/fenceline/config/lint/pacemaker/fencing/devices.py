@@ -18,7 +18,7 @@ from fenceline.config.lint.diagnostic import (
 )
 from fenceline.config.lint.pacemaker.fencing.levels import level_targets
 from fenceline.config.source.fence_devices import RESERVATION_AGENTS, single_member
-from fenceline.config.source.source_config import CibConfig, nodes_of
+from fenceline.config.source.source_config import CibConfig
 
 #: Agents for a BMC, which controls only the machine that it is built into.
 BMC_AGENTS = (
@@ -82,7 +82,7 @@ def check_bmc_targets(config: CibConfig, _budget: float) -> Iterator[Diagnostic]
     seen: dict[tuple[str, str, str], Primitive] = {}
     link_addresses = {
         directive.value
-        for node in (nodes_of(config.corosync) if config.corosync else ())
+        for node in config.corosync_nodes
         for directive in node.body or ()
         if directive.name.startswith("ring")
     }

@@ -15,7 +15,7 @@ from fenceline.config.lint.diagnostic import (
     diagnostic_at,
 )
 from fenceline.config.source.agent_catalog import ADDRESS_AGENTS
-from fenceline.config.source.source_config import CibConfig, nodes_of
+from fenceline.config.source.source_config import CibConfig
 
 #: File systems that only one node may mount at a time.
 _LOCAL_FILESYSTEMS = ("ext2", "ext3", "ext4", "xfs", "btrfs", "reiserfs", "jfs", "f2fs")
@@ -114,7 +114,7 @@ def check_duplicate_address(config: CibConfig, _budget: float) -> Iterator[Diagn
     seen: dict[str, Primitive] = {}
     nodes_by_address = {
         address: node
-        for node in (nodes_of(config.corosync) if config.corosync else ())
+        for node in config.corosync_nodes
         for address in (directive.value for directive in node.body or () if directive.name.startswith("ring"))
     }
     for resource in config.cib.resources:
