@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from itertools import product
+
 import pytest
 
 from fenceline.chaos.generation.generator import ScheduleGenerator
@@ -127,3 +129,12 @@ def test_bridge_sample_needs_three_members(name, is_generated):
 )
 def test_shape_that_needs_more_members_is_refused(name, parameters, words):
     assert words in incompatibility(make_fault(name, networks="heartbeat", **parameters), load_topology("web-remote"))
+
+
+@pytest.mark.parametrize("topology", ["web-remote", "web-iscsi-qdevice"])
+def test_no_fault_restores_a_unit_that_its_node_lacks(topology):
+    """Healing would take the unit for an application, which Pacemaker cannot be asked to start."""
+    topology = load_topology(topology)
+    for node, component in product(topology.nodes, ("corosync", "pacemaker")):
+        fault = make_fault("component-stop", node=node, component=component)
+        assert (incompatibility(fault, topology) is None) == (node in topology.cluster_nodes), node

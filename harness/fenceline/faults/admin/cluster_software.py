@@ -257,6 +257,9 @@ class ComponentStop(OnNode, _SoftwareFault):
             cluster.faults.state.release(units[: units.index(UnitOf(node, component)) + 1])
         return can_start
 
+    def incompatibility(self, topology: Topology) -> str | None:
+        return None if self.node in topology.cluster_nodes else f"{self.component} does not run on {self.node}"
+
     def _stopped_units(self, topology: Topology) -> list[UnitOf]:
         return [UnitOf(self.node, self.component)]
 
