@@ -184,3 +184,6 @@ silent-nfs-server:
   names: ["an NFS server that did not answer"]
 strobing-clock:
   names: ["rs-01 reset itself"]
+controller-restarting:
+  names: ["longer than the monitor of web-daemon can explain"]
+  omits: ["interval=2s"]

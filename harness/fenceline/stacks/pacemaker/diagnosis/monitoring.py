@@ -87,7 +87,11 @@ class Monitoring:
                 f"{text}, because {resource} has no active monitor",
                 settings or f"the operations of {resource}",
             )
-        if span.end_ns < self._failure.end_ns or span.seconds <= max(cycles_s) + SLOW_S:
+        was_noticed = span.end_ns < self._failure.end_ns
+        longest_s = max(interval_s(op.get("interval", "")) + interval_s(op.get("timeout", "20s")) for op in monitors)
+        if was_noticed and span.seconds > longest_s + SLOW_S:
+            return Cause("unnoticed", f"{text}, which is longer than the monitor of {resource} can explain")
+        if was_noticed or span.seconds <= max(cycles_s) + SLOW_S:
             return Cause(f"monitor-slow:{kind}", f"the monitor of {resource} had not yet reported {fault}", settings)
         if agent.startswith(("systemd:", "service:", "lsb:")):
             unit = self._service.unit_settings(
