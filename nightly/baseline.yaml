@@ -11,6 +11,7 @@
   harm:
     one instance: {two-instances: 5min}  # until the fault is healed
     fence before takeover: {listen-taken-while-on: 0s}
+    group together: {split: 5s}  # the workers outlast the address
     failover budget: {over-budget: 50s}
 
 # {fault: software-stop, with: {nodes: [remote1]}}
