@@ -291,7 +291,7 @@ def test_no_other_module_sends_signals_on_the_host():
     assert set(users) == {
         "fenceline.attach.programs.recorder",
         "fenceline.attach.programs.relay",
-        "fenceline.config.source.tool_readers",
+        "fenceline.config.source.pcs_commands",
         "fenceline.guest.service_processes",
         "fenceline.host.process",
     }

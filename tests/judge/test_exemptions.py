@@ -81,8 +81,9 @@ def test_the_verdict_and_the_reports_list_the_exemption_with_its_seconds():
     assert "<td>no quorum</td>" in results_html(judgement)
 
 
-@pytest.mark.parametrize(("confirmed", "verdict"), [(True, Verdict.PASS), (False, Verdict.FAIL)])
+@pytest.mark.parametrize(("confirmed", "verdict"), [(True, Verdict.PASS), (False, Verdict.UNKNOWN)])
 def test_only_a_confirmed_fault_exempts(confirmed, verdict):
+    """If the fault may have taken effect unseen, the evidence does not decide."""
     log = Log().baseline().ready().fault(5, "lun-gone", confirmed=confirmed, impact=Impact(stopped=frozenset({"web"})))
     assert down_until(log, 60).check(LIVENESS).verdict is verdict
 

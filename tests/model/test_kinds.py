@@ -329,7 +329,7 @@ def daemon_references(text: str, kind: str) -> list[str]:
     module = kind.replace("-", "_")
     return re.findall(
         rf"""name (?:[!=]=|in) \(?[^)\n]*["']{kind}["']|DAEMON_KINDS\[["']{kind}"""
-        rf"""|\.daemons\.{module}\b|\.daemons import (?:.*, )?{module}\b""",
+        rf"""|\.applications\.{module}\b|\.applications import (?:.*, )?{module}\b""",
         text,
     )
 

@@ -127,11 +127,12 @@ class KeepalivedSettings(StackModel):
         if self.runs_own_configuration:
             return self.preempt_delay or None
         # With custom priorities, states or keywords, the time of a failback cannot be predicted.
-        extra = self.extra
-        has_keywords = (
-            extra.vrrp_instance or extra.services or extra.text or any("garp" not in key for key in extra.global_defs)
-        )
-        return None if self.priorities or self.states or has_keywords else self.preempt_delay
+        extra, keywords = self.extra, dict(self.extra.global_defs)
+        startup = str(keywords.pop("vrrp_startup_delay", 0))
+        has_keywords = extra.vrrp_instance or extra.services or extra.text or any("garp" not in key for key in keywords)
+        if self.priorities or self.states or has_keywords or not startup.isdecimal():
+            return None
+        return int(startup) + self.preempt_delay
 
     @property
     def quorum(self) -> Quorum:
