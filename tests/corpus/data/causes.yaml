@@ -187,3 +187,6 @@ strobing-clock:
 controller-restarting:
   names: ["longer than the monitor of web-daemon can explain"]
   omits: ["interval=2s"]
+sbd-cannot-start:
+  names: []
+  omits: ["monitor"]

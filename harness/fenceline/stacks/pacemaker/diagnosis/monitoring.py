@@ -9,7 +9,7 @@ from fenceline.diagnosis.base import Cause, Wait, listed
 from fenceline.diagnosis.failure import Failure
 from fenceline.diagnosis.links import SLOW_S
 from fenceline.judge.timeline.history import first, first_ns
-from fenceline.judge.timeline.intervals import Ended, IntervalSet, Span
+from fenceline.judge.timeline.intervals import FOREVER, Ended, IntervalSet, Span
 from fenceline.judge.timeline.resources import resource_keys
 from fenceline.model.booleans import PACEMAKER
 from fenceline.stacks.pacemaker.diagnosis.placement import score_of
@@ -39,10 +39,7 @@ class Monitoring:
                 record = failure.fault_before(outage.start_ns)
                 since_ns = record.begin.t_ns if record else outage.start_ns - SECOND
                 later = sorted((event for event in reactions if event.t_ns >= since_ns), key=lambda event: event.t_ns)
-                # No monitor runs on a node without power.
-                stops = (off.span for off in self._history.off(failure.owner_at(outage.start_ns) or ""))
-                stop_ns = min((off.start_ns for off in stops if off.end_ns > outage.start_ns), default=outage.end_ns)
-                span = Span(outage.start_ns, min(first_ns(later), outage.end_ns, stop_ns))
+                span = Span(outage.start_ns, min(first_ns(later), outage.end_ns, self._monitored_until_ns(outage)))
                 fault = failure.fault_name(record)
                 if span.length_ns <= 0:
                     continue
@@ -56,6 +53,13 @@ class Monitoring:
                 else:
                     is_storage = bool(record and record.impact.io_timeout_s)
                     yield Wait(span, self._unnoticed_failure(noticed or self._suspect(span, is_storage), fault, span))
+
+    def _monitored_until_ns(self, outage: Span) -> int:
+        """Return when the service's last owner before ``outage`` lost its power, and its monitors with it."""
+        history, owner = self._history, self._failure.owner_at(outage.start_ns) or ""
+        held = history.held_any(resource_keys(history.topology.services[self._failure.service]), owner)
+        since_ns = max((each.span.start_ns for each in held if each.span.start_ns <= outage.start_ns), default=0)
+        return min((off.span.start_ns for off in history.off(owner) if off.span.start_ns > since_ns), default=FOREVER)
 
     def _unnoticed_cut(self, fault: str) -> Cause:
         cib = self._cib
