@@ -4,10 +4,13 @@ from __future__ import annotations
 
 import pytest
 
+from fenceline.judge import History, check
+from fenceline.judge.timeline.intervals import FOREVER
 from fenceline.model.fencing import Fencing, Sbd
 from fenceline.model.impact import Impact
 from fenceline.model.load import load_topology
 from fenceline.model.verdict import Verdict
+from tests.corpus import runs
 from tests.judge.logs import A, B, C, Log, ns, pass_if_not_applicable, topology
 
 PASS, FAIL, UNKNOWN = Verdict.PASS, Verdict.FAIL, Verdict.UNKNOWN
@@ -364,3 +367,11 @@ def test_a_primary_whose_link_returns_keeps_its_address_rather_than_starts_it(st
     meanwhile(log.mount(8, A, False).listen(8, A, False).vip(8, A, False))
     log.quorum(10, node, False).vip(15, node).vip(until, node, False)
     assert [problem.kind for problem in log.end(60).check(QUORUM).problems] == kinds
+
+
+@pytest.mark.parametrize(("until_ns", "expected"), [(FOREVER, PASS), (19 * 10**9, FAIL), (0, FAIL)])
+def test_an_address_is_no_service_only_if_its_database_is_seen_to_have_stopped(until_ns, expected):
+    """keepalived took the address 1.3 s after Redis had stopped, and dropped it with its next check."""
+    events, topology = runs.load(runs.RUNS / "cases/redis-sentinel-chaos-everything-d500eb.json.xz")
+    events = [event for event in events if event.kind != "listen" or event.t_ns < until_ns]
+    assert check(QUORUM, History(events, topology)).verdict is expected

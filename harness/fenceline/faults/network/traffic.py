@@ -210,8 +210,11 @@ class PacketSizeDrop(DropsPackets, OnCluster):
         return cluster.backend.packet_filter.large_packets(self._table, self.network, self.size)
 
     def impact(self, topology: Topology) -> Impact:
-        # Corosync cannot form a membership without large packets, and disks cannot be read or written. All other
-        # traffic, including that of clients and fence devices, uses small packets. The exception is NFS clients.
+        # Corosync cannot form a membership without large packets, disks cannot be read or written, and the connections
+        # of a replicated database stall sooner or later. Other traffic, including that of clients and fence devices,
+        # uses small packets. The exception is NFS clients.
+        if topology.stack.replicates and self.network in common_impacts.heartbeat_networks(topology):
+            return packet_impacts.packets_lost(topology, self.network, packet_impacts.CUT_PERCENT)
         affected_roles = ("heartbeat", "storage") if topology.stack.on_corosync else ("storage",)
         if self.network not in topology.networks or topology.networks[self.network].role not in affected_roles:
             return Impact(

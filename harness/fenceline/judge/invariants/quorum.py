@@ -24,6 +24,9 @@ from fenceline.judge.timeline.resources import (
 from fenceline.model.common_impacts import services_on
 from fenceline.model.verdict import CheckResult, ExemptionUse, Harm, Verdict
 
+#: The time that keepalived needs to notice that a database has stopped: two checks, and one in progress.
+_CHECKS_S = 3.0
+
 
 @invariant(
     "no service without quorum",
@@ -60,6 +63,8 @@ def no_service_without_quorum(history: History) -> CheckResult:
         # In the time to stop, it does not matter whether quorum had already returned within the error bound.
         time_to_stop = Span(inquorate.span.start_ns, inquorate.span.start_ns + to_ns(settings.stop_within))
         for taken in history.held_any(keys, inquorate.node):
+            if _is_address_alone(history, taken):
+                continue
             may_be_restored = taken.span.start_ns in inquorate.certain or taken.span.start_ns in time_to_stop
             held = _since_first_taken(history, taken) if may_be_restored else taken
             if not _start_began_before(history, inquorate, held):
@@ -71,6 +76,18 @@ def no_service_without_quorum(history: History) -> CheckResult:
     stopping = stopping or f" and had stopped within {settings.stop_within:g} s"
     reason = names and f"{names} started nothing while without quorum{stopping}"
     return tally.result(reason, otherwise="no node was without quorum")
+
+
+def _is_address_alone(history: History, held: Interval) -> bool:
+    """Return whether ``held`` is the address of a database that had just stopped on that node, and was soon dropped.
+
+    keepalived learns of the stop only with its next checks. Until then the address serves nobody.
+    """
+    if not history.topology.stack.replicates or held.key[0] != "address":
+        return False
+    servers = history.held_any(keys_on_every_member(history.topology), held.node)
+    stops_ns = [server.possible.end_ns for server in servers if server.possible.start_ns <= held.possible.end_ns]
+    return bool(stops_ns) and held.possible.end_ns - to_ns(_CHECKS_S) <= max(stops_ns) < held.possible.start_ns
 
 
 def _since_first_taken(history: History, held: Interval) -> Interval:
