@@ -206,6 +206,8 @@ class Shrinker:
         """
         result = self._result
         assert result is not None
+        if all(action.after for action in schedule.actions) and not all(each.after for each in result.schedule.actions):
+            return False  # nothing is left to bring about the moments that they wait for
         failure_share = result.before.failures / result.before.runs
         # At the original's rate, this many runs would almost certainly include a failure.
         max_runs = (
@@ -229,9 +231,13 @@ class Shrinker:
 
     def _keep_one_action(self, result: ShrinkResult) -> Iterator[Schedule]:
         actions = result.schedule.actions
+        if len(actions) == 1:
+            return
         for action in sorted(actions, key=lambda each: each.fault not in result.finding.fault_names):
-            single = result.schedule.with_actions([action])
-            if len(actions) == 1 or self._still_fails(single, f"only {action.fault}"):
+            # Alone, it would wait for a moment of a failover that never comes.
+            timed = {} if action.after is None else {"at": _EARLIEST_S, "after": None, "delay": 0.0}
+            single = result.schedule.with_actions([action.model_copy(update=timed)])
+            if self._still_fails(single, f"only {action.fault}"):
                 yield single
                 return
         result.needs_several = not result.broken

@@ -45,8 +45,10 @@ def is_varied(schedule: Schedule) -> bool:
     return "stack" in (schedule.changes or {})
 
 
-def night(rule: Rule, runs: int = 99, baseline=NO_BASELINE, known=None, day: int = 1, **options) -> CampaignSummary:
-    """Run ``SCHEDULE``, and then at most ``runs`` runs of its triage."""
+def night(
+    rule: Rule, runs: int = 99, baseline=NO_BASELINE, known=None, day: int = 1, schedule=SCHEDULE, **options
+) -> CampaignSummary:
+    """Run ``schedule``, and then at most ``runs`` runs of its triage."""
 
     def episode(schedule: Schedule) -> Episode:
         outcome = Outcome(Verdict.PASS, "fine")
@@ -54,7 +56,7 @@ def night(rule: Rule, runs: int = 99, baseline=NO_BASELINE, known=None, day: int
             outcome = Outcome(Verdict.FAIL, "bad", (finding.violations[0].invariant,), findings=(finding,))
         return Episode(0, dump_schedule(schedule), f"{2000 + day * 50}-01-01T00:00:00+00:00", outcome, 1.0)
 
-    episodes = [episode(SCHEDULE)]
+    episodes = [episode(schedule)]
     triage, trials = Triage(episodes, baseline, (), known or {}), Trials(episodes)
     for _ in range(runs):
         if not (wanted := trials.wanted_by(triage.study)):
@@ -212,3 +214,11 @@ def test_broken_runs_do_not_show_that_a_finding_needs_several_faults():
 def test_a_finding_is_open_once_each_fault_has_passed_alone():
     (finding,) = night(needs("reboot", "hang"), runs=3).findings
     assert finding.state == "open" and not finding.case.is_minimal
+
+
+def test_a_fault_that_waited_for_a_failover_is_tried_alone_at_a_fixed_time():
+    actions = [ACTIONS[0], {"fault": "hang", "with": {"node": "rs-02"}, "after": "fencing starts", "delay": 1}]
+    schedule = parse_schedule({"topology": "web-iscsi", "driver": "virtual", "actions": actions}, "a test")
+    summary = night(needs("hang", unless=lambda each: all(action.after for action in each.actions)), schedule=schedule)
+    (action,) = summary.findings[0].case.schedule.actions
+    assert summary.status == 1 and action.fault == "hang" and action.after is None
