@@ -190,3 +190,7 @@ controller-restarting:
 sbd-cannot-start:
   names: []
   omits: ["monitor"]
+announced-on-cut-cable:
+  names: ["cut"]
+  omits: ["did not announce"]
+  xfail: the opening says that the new owner did not announce the address, but its cable was cut
