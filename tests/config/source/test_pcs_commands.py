@@ -6,8 +6,10 @@ from fenceline.config.formats.commands import read_commands
 from fenceline.config.formats.notes import NoteCollector
 from fenceline.config.formats.source import Source
 from fenceline.config.source import source_config
+from fenceline.config.source.pcs_commands import PcsCommands
 from fenceline.core.errors import FencelineError
 from tests.config.clusters import PCS, diagnose, parse_config
+from tests.config.secrets_helpers import RecordingTools
 from tests.config.source.tools_helpers import in_image
 
 
@@ -74,6 +76,23 @@ def test_without_the_image_the_message_says_how_to_get_it(monkeypatch):
     monkeypatch.setattr(source_config, "find_tools", lambda: None)
     with pytest.raises(FencelineError, match="x.sh: .*fenceline image build"):
         parse_config({"x.sh": PCS})
+
+
+@pytest.mark.parametrize(
+    ("line", "is_passed"),
+    [
+        ("resource create config Dummy", True),
+        ("resource disable status", True),
+        ("constraint location list avoids a", True),
+        ("resource config ip", False),
+        ("constraint location config", False),
+    ],
+)
+def test_a_resource_that_is_named_like_a_query_is_not_left_out(line, is_passed):
+    recorder = RecordingTools()
+    with pytest.raises(FencelineError, match="could not be run"):
+        PcsCommands(Source("x.sh", f"pcs {line}\n"), recorder, NoteCollector()).configuration(["a"])
+    assert (line.split()[1] in recorder.files[0]["calls.json"]) is is_passed
 
 
 @in_image

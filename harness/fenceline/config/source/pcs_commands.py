@@ -23,8 +23,10 @@ _EDITS_COROSYNC = re.compile(r"cluster setup|cluster config update|quorum update
 _CHANGES_NOTHING = re.compile(
     r"(status|config|client|host|pcsd|qdevice|stonith sbd)\b|\S*$|"
     r"cluster (auth|start|enable|stop|disable|cib|cib-push|destroy|sync|verify|reload|corosync)\b|"
-    r"(\S+ ){1,2}(show|config|status|list|cleanup|refresh|restart|debug-start|agents|describe|history|ref)\b(?![\w.-])|"
-    r"(constraint (location|order|colocation|ticket)|stonith level|resource (op )?defaults)$"
+    r"\S+ (show|config|status|list|cleanup|refresh|restart|debug-start|agents|describe|history|ref)( |$)|"
+    # Elsewhere the third word may be the name of a resource.
+    r"(constraint (location|order|colocation|ticket)|stonith level|resource (group|(op )?defaults)|quorum device)"
+    r"( (show|config|status|list))?$"
 )
 #: Options that mean nothing offline, or that name a file of their own.
 _IGNORED_OPTION = re.compile(r"--(start|enable|wait(=.*)?|full|force|)")
