@@ -76,6 +76,15 @@ def test_a_remote_node_that_returns_takes_nothing_from_a_new_member(tmp_path):
     assert "unwanted-failback" not in verdict.read_text()
 
 
+@pytest.mark.xfail(
+    strict=True,
+    raises=subprocess.CalledProcessError,
+    reason="a standby that has lost all its networks wins the fence race, and takes a service that nobody can reach",
+)
+def test_a_standby_without_networks_does_not_take_over(tmp_path):
+    replay(tmp_path, "web-upgrade", "{fault: network-cut, with: {node: rs-02, networks: [heartbeat, service]}, at: 2s}")
+
+
 def replay(tmp_path, topology: str, actions: str, hardware: str = "server") -> None:
     schedule = f"topology: {topology}\nseed: 1\nlength: 45s\nprobe_interval: 100ms\nactions: [{actions}]\n"
     schedule += f"changes: {{hardware: {hardware}}}\n"
