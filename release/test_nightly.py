@@ -60,11 +60,6 @@ def test_the_shipped_topology_survives(tmp_path, name):
     replay(tmp_path, *CASES[name])
 
 
-@pytest.mark.xfail(
-    strict=True,
-    raises=AssertionError,
-    reason="until a member's first ping is written, only a remote node counts as connected",
-)
 def test_a_remote_node_that_returns_takes_nothing_from_a_new_member(tmp_path):
     actions = (
         "{fault: software-stop, with: {nodes: [node2]}, at: 4s}, "

@@ -12,8 +12,8 @@ from fenceline.diagnosis.base import Cause, Diagnosis, listed
 from fenceline.diagnosis.failure import Failure
 from fenceline.diagnosis.observed_causes import ObservedCauses
 from fenceline.diagnosis.result_text import lead_text, violations
-from fenceline.judge.timeline.history import first
-from fenceline.model.event import ArpSent, FaultHealed, Step
+from fenceline.judge.timeline.history import first, first_ns
+from fenceline.model.event import Address, ArpSent, FaultHealed, Step
 from fenceline.model.storage import storage_kinds_in
 from fenceline.model.verdict import Harm, Judgement, Verdict
 
@@ -142,7 +142,12 @@ def _returned_with_its_node(failure: Failure) -> bool:
 def _unannounced(failure: Failure, stack: Diagnosis) -> Iterator[Cause]:
     node, span = failure.owner_at(stack.aftermath.end_ns), stack.aftermath
     sent = [event for event in failure.history.of(ArpSent) if event.node == node and event.t_ns in span]
-    if node != failure.old_owner and failure.history.has("wire.watch"):
+    taken_ns = first_ns(event for event in failure.history.of(Address, node, span) if event.present)
+    networks = failure.history.topology.networks_with("service")
+    if node and any(failure.history.cable_cuts(node, network).holds_at(taken_ns) for network in networks):
+        text = f"{node} took the address while its cable was cut, so neighbours kept the old owner's MAC address"
+        yield Cause("announced-without-link", text, "how often the address is announced again")
+    elif node != failure.old_owner and failure.history.has("wire.watch"):
         fate = "its announcements did not reach the router" if sent else "did not announce it"
         text = f"{node} took the address, but {fate}, so neighbours kept the old owner's MAC address"
         yield Cause(

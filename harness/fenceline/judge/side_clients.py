@@ -73,7 +73,7 @@ def judge_incident(history: History, tally: Tally, incident: Incident, whom: str
         verdict, remark = Verdict.UNKNOWN, "; the log ends before the deadline"
     reason = (
         f"{name} did not answer {whom} from {history.at(span.start_ns)} to "
-        f"{'the end' if incident.end_ns is None else history.at(span.end_ns)}, {incident.seconds:.3f} s, though others "
-        f"were answered; budget {allowed_s:g} s{remark}"
+        f"{'the end' if incident.end_ns is None else history.at(span.end_ns)} ({incident.seconds:.3f} s in all), "
+        f"though others were answered; budget {allowed_s:g} s{remark}"
     )
     tally.add(verdict, span, reason, kind="late" if incident.end_ns else "never-returned", service=name)

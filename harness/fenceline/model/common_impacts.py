@@ -372,7 +372,7 @@ def sbd_disks_lost(topology: Topology, luns: Collection[str]) -> Impact:
     if 2 * len(gone) <= len(sbd.luns):
         return Impact(lost_sbd_disks=gone)
     is_required, nodes = topology.fencing.is_in_every_level(SBD), frozenset(topology.service_nodes)
-    return Impact(unfenceable=nodes if is_required else frozenset(), victims=nodes)
+    return Impact(unfenceable=nodes if is_required else frozenset(), victims=nodes, lost_sbd_disks=gone)
 
 
 def fence_device_delayed(topology: Topology, node: str, seconds: float) -> Impact:

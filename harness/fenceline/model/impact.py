@@ -39,8 +39,7 @@ class Impact:
     unfenceable: frozenset[str] = frozenset()
     #: (node, device) for each fence device that does not work. A node with another fencing level can still be fenced.
     dead_devices: frozenset[tuple[str, str]] = frozenset()
-    #: SBD disks that all nodes have lost, while at least half of the disks remain. The judge combines all active
-    #: faults to see whether more than half are lost.
+    #: SBD disks that all nodes have lost. The judge combines all active faults to see whether more than half are lost.
     lost_sbd_disks: frozenset[str] = frozenset()
     #: (node, network) for each path to the storage host that a node has lost, while it has others. The judge combines
     #: all active faults to see whether a node has lost all.

@@ -193,4 +193,3 @@ sbd-cannot-start:
 announced-on-cut-cable:
   names: ["cut"]
   omits: ["did not announce"]
-  xfail: the opening says that the new owner did not announce the address, but its cable was cut

@@ -254,7 +254,9 @@ def test_the_ping_rule_relocate_outweighs_stickiness_but_not_a_move(name):
     for group in root.iterfind("configuration/resources/group"):
         connected = int(root.find(f".//rsc_location[@id='{group.get('id')}-by-ping']/rule").get("score"))
         stickiness = len(group.findall("primitive")) * int(pairs(group.find("meta_attributes"))["resource-stickiness"])
+        pending = int(root.find(f".//rsc_location[@id='{group.get('id')}-by-ping-pending']/rule").get("score"))
         assert connected > stickiness
+        assert not stickiness or max(pending, connected - pending) < stickiness
         total += connected + stickiness
     assert 0 < 2 * total < 1_000_000  # Pacemaker's INFINITY; a promoted clone counts its dependants' scores again
 

@@ -130,7 +130,7 @@ def _with_other_faults(history: History, record: FaultRecord, records: list[Faul
     impact, active = record.impact, [other for other in records if other.span.holds_at(record.begin.t_ns)]
     if impact.lost_sbd_disks:
         lost_disks = impact.lost_sbd_disks.union(*(other.impact.lost_sbd_disks for other in active))
-        impact |= sbd_disks_lost(history.topology, lost_disks)
+        impact |= replace(sbd_disks_lost(history.topology, lost_disks), lost_sbd_disks=frozenset())
     if impact.lost_paths:
         paths = impact.lost_paths.union(*(other.impact.lost_paths for other in active))
         for host in history.topology.nodes_with("storage"):

@@ -13,7 +13,7 @@ from fenceline.judge.timeline.history import History, once_per_run
 from fenceline.judge.timeline.intervals import FOREVER, IntervalSet, Span, to_ns
 from fenceline.judge.timeline.replica_states import ReplicaStates
 from fenceline.judge.timeline.views import with_observed_departures
-from fenceline.model.common_impacts import MEMBER_TIMEOUT_FRACTION, machine_lost
+from fenceline.model.common_impacts import MEMBER_TIMEOUT_FRACTION, machine_lost, sbd_disks_lost
 from fenceline.model.event import (
     AgentStart,
     DeviceReply,
@@ -141,6 +141,8 @@ class _Tracker:
     recovered: set[tuple[str, str]] = field(default_factory=set)
     #: The members seen by each node whose stack a fault stopped, until it is quorate or in a majority.
     restarting: dict[str, frozenset[str]] = field(default_factory=dict)
+    #: The members whose stack has not run since SBD lost its disks. SBD does not start then, and Pacemaker requires it.
+    without_sbd: set[str] = field(default_factory=set)
     replicas: ReplicaStates = field(default_factory=ReplicaStates)
     #: The nodes that the cluster may fence now, and until when each former victim was one.
     victims: frozenset[str] = frozenset()
@@ -151,6 +153,8 @@ class _Tracker:
 
     def apply(self, event: Event) -> bool:
         """Apply ``event``, and return whether it may have changed the impairment."""
+        if isinstance(event, View) and not event.members and self._lacks_sbd(self.impact):
+            self.without_sbd.add(event.node)
         match event:
             case FaultBegin() if event.id in self.records:
                 self.active[event.id] = self.records[event.id]
@@ -229,7 +233,10 @@ class _Tracker:
         down = frozenset({*self.paused_ns, *(node for node, absence in self.absent.items() if absence.has_cause)})
         for node in sorted(down):
             impact, damage = impact | machine_lost(topology, node), damage | machine_lost(topology, node)
-        consequences = self.replicas.ineligibility(topology, impact, at_ns) | Impact(left=self._waiting_for_all(impact))
+        if not self._lacks_sbd(impact):
+            self.without_sbd.clear()
+        unstarted = Impact(left=self._waiting_for_all(impact), ineligible=frozenset(self.without_sbd))
+        consequences = self.replicas.ineligibility(topology, impact, at_ns) | unstarted
         impact |= consequences
         observed = with_observed_departures(self.history, impact, at_ns)
         victims = legitimate_victims(topology, observed)
@@ -245,6 +252,9 @@ class _Tracker:
             left=impact.left | (impact.lost & fenced),
         )
         return Impairment(Span(at_ns), self.impact, damage | consequences, tuple(self.active.values()), down)
+
+    def _lacks_sbd(self, impact: Impact) -> bool:
+        return bool(sbd_disks_lost(self.topology, impact.lost_sbd_disks).victims)
 
     def _waiting_for_all(self, impact: Impact) -> frozenset[str]:
         """Return the restarted members that must wait because ``impact`` leaves them no majority, as one of two."""

@@ -2,14 +2,15 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterator
 from xml.etree import ElementTree as ET
 
 from fenceline.model.addressing import ping_address
 from fenceline.model.topology import Topology
 from fenceline.model.units import format_duration
 from fenceline.stacks.pacemaker.elements import add_attributes, add_clone, add_operation, resource_of
-from fenceline.stacks.pacemaker.scores import outweighing_score
-from fenceline.stacks.pacemaker.settings import settings_of
+from fenceline.stacks.pacemaker.scores import NO_FAILBACK_STICKINESS
+from fenceline.stacks.pacemaker.settings import Ping, settings_of
 
 NAME = "ping"
 _ATTRIBUTE = "pingd"  # the agent's default
@@ -41,38 +42,31 @@ def add_ping(resources: ET.Element, constraints: ET.Element, topology: Topology)
     add_operation(operations, NAME, "monitor", ping.monitor, timeout_s)
     add_operation(operations, NAME, "start", 0, timeout_s)
     for service in ping.services or topology.services:
-        _add_rule(constraints, service, resource_of(topology, service), topology)
+        members = resources.findall(f".//group[@id='{service}']/primitive")
+        for suffix, score, conditions in _rules(ping, len(members) * NO_FAILBACK_STICKINESS):
+            identity = f"{service}-by-{NAME}{suffix}"
+            constraint = ET.SubElement(constraints, "rsc_location", id=identity, rsc=resource_of(topology, service))
+            rule = ET.SubElement(constraint, "rule", {"id": f"{identity}-rule", **score, "boolean-op": "or"})
+            for name, condition in conditions.items():
+                ET.SubElement(rule, "expression", {"id": f"{identity}-{name}", "attribute": _ATTRIBUTE, **condition})
 
 
-def _add_rule(constraints: ET.Element, service: str, resource: str, topology: Topology) -> None:
-    ping, identity = settings_of(topology).ping, f"{service}-by-{NAME}"
-    assert ping is not None
-    constraint = ET.SubElement(constraints, "rsc_location", {"id": identity, "rsc": resource})
-    if ping.rule == "prefer":
-        rule = ET.SubElement(constraint, "rule", {"id": f"{identity}-rule", "score-attribute": _ATTRIBUTE})
-        ET.SubElement(rule, "expression", {"id": f"{identity}-known", "attribute": _ATTRIBUTE, "operation": "defined"})
-        return
-    connected_score = str(outweighing_score(topology.services[service]))
-    score, comparison = ("-INFINITY", "lt") if ping.rule == "must" else (connected_score, "gte")
-    rule = ET.SubElement(constraint, "rule", {"id": f"{identity}-rule", "score": score, "boolean-op": "or"})
-    # A node that has just joined has no attribute until ``dampen`` has passed. It does not count as connected.
-    unknown = {"id": f"{identity}-unknown", "attribute": _ATTRIBUTE, "operation": "not_defined"}
-    if ping.rule == "must":
-        ET.SubElement(rule, "expression", unknown)
-    ET.SubElement(
-        rule,
-        "expression",
-        {
-            "id": f"{identity}-few" if ping.rule == "must" else f"{identity}-enough",
-            "attribute": _ATTRIBUTE,
-            "operation": comparison,
-            "value": str(ping.min_reachable * ping.multiplier),
-            "type": "number",
-        },
-    )
-    if ping.rule == "relocate" and topology.nodes_with("remote"):
-        # A remote node loses its attributes whenever its connection moves to another member, and its services go on.
-        remote = ET.SubElement(rule, "rule", {"id": f"{identity}-remote", "score": "0", "boolean-op": "and"})
-        kind = {"id": f"{identity}-kind", "attribute": "#kind", "operation": "eq", "value": "remote"}
-        ET.SubElement(remote, "expression", kind)
-        ET.SubElement(remote, "expression", unknown)
+def _rules(ping: Ping, stickiness: int) -> Iterator[tuple[str, dict[str, str], dict[str, dict[str, str]]]]:
+    """Yield (suffix of the id, score, alternative conditions by name) for a service that does not fail back.
+
+    ``stickiness`` is the sum over its resources.
+    """
+    # A node has no attribute until ``dampen`` after it has joined, or after its remote connection has moved.
+    unknown = {"unknown": {"operation": "not_defined"}}
+    limit = {"value": str(ping.min_reachable * ping.multiplier), "type": "number"}
+    match ping.rule:
+        case "prefer":
+            yield "", {"score-attribute": _ATTRIBUTE}, {"known": {"operation": "defined"}}
+        case "must":
+            yield "", {"score": "-INFINITY"}, unknown | {"few": {"operation": "lt", **limit}}
+        case "relocate":
+            # The whole score outweighs the stickiness, and half of it does not. So the service moves only from a node
+            # that is known to be cut off, and only to one that is known to be connected.
+            score = stickiness * 3 // 2
+            yield "", {"score": str(score)}, {"enough": {"operation": "gte", **limit}}
+            yield "-pending", {"score": str(score // 2)}, unknown

@@ -42,8 +42,8 @@ class Ping(Strict):
         "must",
         description=(
             "must: a service does not run on a node that reaches fewer than `min_reachable` hosts, even if no "
-            "other node does; prefer: a service prefers nodes that reach more hosts; relocate: a service leaves such a "
-            "node only for one that has reported enough hosts"
+            "other node does; prefer: a service prefers nodes that reach more hosts; relocate: a service leaves a "
+            "node that has reported too few hosts, and only for one that has reported enough"
         ),
     )
     min_reachable: int = Field(1, ge=1)
