@@ -79,7 +79,7 @@ def test_patroni_from_a_script_fails_over():
     write_topology("patroni.sh", 3, ["patroni", "python3-etcd", "etcd-server", "postgresql"])
     write_test("own", "fenceline.inject('power-off', node='the primary')", "fenceline.expect_failover()")
     assert "1 passed" in run(*PYTEST, "--driver=virtual")
-    assert "adds a trust rule" in run(FENCELINE, "judge", "latest")
+    assert "adds a trust rule" in run(FENCELINE, "runs", "judge", "latest")
 
 
 def test_an_adopted_keepalived_fails_over():
@@ -91,7 +91,7 @@ def test_an_adopted_keepalived_fails_over():
 def test_a_scenario_is_swept():
     write_test("haproxy-keepalived", "fenceline.inject('power-off', node='the standby')", "fenceline.sleep(5)")
     run(*PYTEST, "--driver=virtual")
-    assert "2 PASS" in run(FENCELINE, "sweep", "latest", "--max-runs=2", "--fault", "power-off", "node=lb1")
+    assert "2 PASS" in run(FENCELINE, "chaos", "sweep", "latest", "--max-runs=2", "--fault", "power-off", "node=lb1")
 
 
 def test_a_failed_cluster_is_kept_until_down():
@@ -105,8 +105,8 @@ def test_a_failed_cluster_is_kept_until_down():
     with output.open("w") as file, subprocess.Popen(command, stdout=file, stderr=file) as process:
         try:
             poll_until(HOST_CLOCK, lambda: bool(kept_names()), 300, "the cluster to be kept")
-            assert run(FENCELINE, "ssh", "--cluster", kept_names()[0], "lb2", "hostname").strip() == "lb2"
-            run(FENCELINE, "down", kept_names()[0])
+            assert run(FENCELINE, "cluster", "ssh", "--cluster", kept_names()[0], "lb2", "hostname").strip() == "lb2"
+            run(FENCELINE, "cluster", "down", kept_names()[0])
             assert process.wait(120) == pytest.ExitCode.TESTS_FAILED
         finally:
             process.terminate()
@@ -130,7 +130,7 @@ def test_a_fault_that_no_feature_heals_is_healed(topology, fault):
 def test_a_replay_runs_commands_at_its_prompt():
     write_test("haproxy-keepalived", "fenceline.inject('power-off', node='the standby')", "fenceline.sleep(30)")
     run(*PYTEST, "--driver=virtual")
-    command = [FENCELINE, "replay", "latest", "--until=25s", "--allow-executable"]
+    command = [FENCELINE, "runs", "replay", "latest", "--until=25s", "--allow-executable"]
     output = subprocess.check_output(command, input="nodes\nexec lb1 expr 6000 + 42\nquit\n", text=True, timeout=600)
     assert re.search(r"lb1 +on +process \d+\nlb2 +off", output) and "6042" in output
 
@@ -139,7 +139,7 @@ def test_an_ordinary_user_provisions_a_director():
     write_topology("director.sh", 2, ["nginx-light", "keepalived"], www={"role": "real-server"})
     write_test("own", "fenceline.inject('power-off', node='the active node')", "fenceline.expect_failover()")
     assert "1 passed" in run("unshare", "--user", "--map-user=1000", "--map-group=1000", *PYTEST, "--driver=virtual")
-    assert "without a systemd unit on www:" in run(FENCELINE, "judge", "latest")
+    assert "without a systemd unit on www:" in run(FENCELINE, "runs", "judge", "latest")
 
 
 def test_a_cluster_is_reused_in_real_time():
@@ -172,10 +172,10 @@ def test_a_snapshot_is_restored_in_real_time():
 
 
 def test_a_cluster_is_taken_down_while_it_starts():
-    command = [FENCELINE, "up", "haproxy-keepalived", "--name=early", "--driver=uml"]
+    command = [FENCELINE, "cluster", "up", "haproxy-keepalived", "--name=early", "--driver=uml"]
     with subprocess.Popen(command) as process:
         poll_until(HOST_CLOCK, lambda: any(Path().glob("reports/runs/*/consoles/*")), 300, "a machine to start")
-        assert "still coming up: stopped" in run(FENCELINE, "down", "early")
+        assert "still coming up: stopped" in run(FENCELINE, "cluster", "down", "early")
         assert process.wait(120)
     poll_until(HOST_CLOCK, lambda: all(each.name != "early" for each in running_clusters()), 60, "its end")
 
@@ -185,7 +185,9 @@ def test_the_patches_apply_to_the_newest_sources_of_their_series():
 
 
 def test_a_worker_behind_ssh_names_its_code_and_ends_with_its_input():
-    assert json.loads(subprocess.check_output([FENCELINE, "worker", "-"], input=b"", timeout=300)) == identity()
+    assert (
+        json.loads(subprocess.check_output([FENCELINE, "fleet", "worker", "-"], input=b"", timeout=300)) == identity()
+    )
 
 
 def test_healing_one_fault_does_not_end_another():

@@ -142,7 +142,7 @@ def _fault_parameters(context: ScenarioContext, fault: str, parameters: str) -> 
 @when(phrase(r'the fault "(?P<fault>[^"]+)" is injected with (?P<parameters>(?!.*\sfor\s\d)\S+=.+|\'.+)'))
 @plans(lambda context, texts: [make_fault(texts["fault"], **_fault_parameters(context, **texts))])
 def fault_is_injected(context: ScenarioContext, fault: str, parameters: str) -> None:
-    """Inject a fault with parameters written as for ``fenceline fault inject``, if none of its own steps can express
+    """Inject a fault with parameters written as for ``cluster fault inject``, if none of its own steps can express
     them.
     """
     context.faults.inject(fault, **_fault_parameters(context, fault, parameters))

@@ -112,7 +112,7 @@ def test_a_violated_invariant_is_a_failed_assertion(run):
     report = run.phase("fails")
     assert (report["outcome"], report["kind"], report["assertion"]) == ("failed", "InvariantViolated", True)
     assert "verdict FAIL: single mount: as the tag says" in report["text"]
-    assert "judge it again: fenceline judge " in report["text"]
+    assert "judge it again: fenceline runs judge " in report["text"]
 
 
 def test_a_reporting_error_does_not_change_the_verdict(run):

@@ -1,1 +1,1 @@
-"""Benchmarks of ``fenceline attach``. The "real" cluster is one that ``fenceline up`` has started."""
+"""Benchmarks of ``fenceline attach``. The "real" cluster is one that ``fenceline cluster up`` has started."""

@@ -47,15 +47,15 @@ class Site:
 
     def on_node(self, node: str, script: str, timeout_s: float = _TIMEOUT_S) -> str:
         """Return the output of a shell ``script`` that runs on ``node``, without the controller's knowledge."""
-        return run(FENCELINE, "ssh", "-c", self.name, node, script, timeout_s=timeout_s)
+        return run(FENCELINE, "cluster", "ssh", "-c", self.name, node, script, timeout_s=timeout_s)
 
     def inject(self, fault: str) -> None:
         """Inject ``fault`` ("NAME KEY=VALUE ..."), without the controller's knowledge."""
-        run(FENCELINE, "fault", "inject", "-c", self.name, *fault.split())
+        run(FENCELINE, "cluster", "fault", "inject", "-c", self.name, *fault.split())
 
     def on_controller(self, *command: str) -> list[str]:
         """Return the command line that runs ``command`` as the controller, which has its own journals."""
-        return [FENCELINE, "exec", "-c", self.name, "--", "env", *self._environment, *command]
+        return [FENCELINE, "cluster", "exec", "-c", self.name, "--", "env", *self._environment, *command]
 
     def ssh_settings(self) -> str:
         """Return the controller's ssh_config."""
@@ -96,7 +96,7 @@ class Site:
 def running_site(
     folder: Path, topology_name: str, overrides: Mapping[str, Any], options: Sequence[str] = ("--driver=uml",)
 ) -> Iterator[Site]:
-    """Start a topology with ``overrides``, and take it down afterwards. ``options`` are for `fenceline up`."""
+    """Start a topology with ``overrides``, and take it down afterwards. ``options`` are for `fenceline cluster up`."""
     folder.mkdir(parents=True)
     topology = load_with_overrides(topology_name, (), dict(overrides), folder.name)
     (path := folder / f"{topology.name}.yaml").write_text(dump_topology(topology))
@@ -106,6 +106,7 @@ def running_site(
         "env",
         f"{KERNEL_VARIABLE}=own",
         FENCELINE,
+        "cluster",
         "up",
         path,
         "--name",
@@ -117,4 +118,4 @@ def running_site(
     try:
         yield site
     finally:
-        run(FENCELINE, "down", site.name)
+        run(FENCELINE, "cluster", "down", site.name)

@@ -115,7 +115,7 @@ def _state_at(events: Sequence[Event], ns: int) -> list[Event]:
 
 
 def _excerpt(events: Sequence[Event], start_ns: int, end_ns: int) -> list[Event]:
-    """Return a part of the log of `fenceline up` as a log of its own."""
+    """Return a part of the log of `fenceline cluster up` as a log of its own."""
     excerpt = _state_at(events, start_ns) + [event for event in events if start_ns <= event.t_ns <= end_ns]
     # That log omits repetitions. A "quiet" event stands for those since its ``since_ns``.
     quiet_periods = (event for event in events if isinstance(event, Thinned) and event.since_ns <= end_ns)

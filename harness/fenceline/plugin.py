@@ -778,7 +778,7 @@ def _conclude(item: pytest.Item, error: BaseException | None) -> None:
         error_class = InvariantViolated if judgement.verdict is Verdict.FAIL else NotJudged
         raise error_class(
             f"verdict {judgement.verdict}: {judgement.reason}\n"
-            f"run folder: {context.run.folder}; judge it again: fenceline judge {context.run.folder}"
+            f"run folder: {context.run.folder}; judge it again: fenceline runs judge {context.run.folder}"
         )
 
 

@@ -183,7 +183,7 @@ def test_the_base_runs_first_and_finished_runs_are_not_repeated(tmp_path):
         plan = replace(PLAN, episodes=1 + len(cases))
         workers = WorkerPool((sys.executable, "-m", "tests.chaos.fakeworker", str(tmp_path / "script.json")), 1)
         store = CampaignStore(tmp_path, plan)
-        campaign = Sweep(tmp_path, plan, store, workers, lambda *_: None, cases=cases, origin="fenceline sweep")
+        campaign = Sweep(tmp_path, plan, store, workers, lambda *_: None, cases=cases, origin="fenceline chaos sweep")
         outcomes = campaign.run()
         schedules = [parse_schedule(yaml.safe_load(entry.schedule), "test") for entry in store.episodes()]
         store.close()
@@ -214,7 +214,7 @@ def test_usage_errors_are_reported_before_anything_runs(tmp_path, capsys, monkey
     monkeypatch.setattr("fenceline.chaos.sweep.Sweep.run", lambda self: pytest.fail("the sweep ran"))
     path = tmp_path / "base.yaml"
     path.write_text(dump_schedule(BASE))
-    assert main(["sweep", str(path), *arguments, "-o", str(tmp_path / "out")]) == 2
+    assert main(["chaos", "sweep", str(path), *arguments, "-o", str(tmp_path / "out")]) == 2
     assert message in capsys.readouterr().err
 
 
@@ -233,7 +233,10 @@ def test_an_interrupt_during_the_first_run_leaves_nothing(tmp_path, capsys, monk
     )
     (tmp_path / "script.json").write_text('{"0": "hang"}')
     (tmp_path / "base.yaml").write_text(dump_schedule(BASE))
-    assert main(["sweep", str(tmp_path / "base.yaml"), "--fault", "hang", "node=each", "-o", f"{tmp_path}/out"]) == 130
+    assert (
+        main(["chaos", "sweep", str(tmp_path / "base.yaml"), "--fault", "hang", "node=each", "-o", f"{tmp_path}/out"])
+        == 130
+    )
     assert capsys.readouterr().err.splitlines()[1:] == ["interrupted before the first run finished: nothing is kept"]
     assert not (tmp_path / "out").exists()
 

@@ -67,7 +67,7 @@ def remove_line_and_hashes(folder: Path) -> None:
 @pytest.mark.parametrize("alter", [remove_line, remove_power_off, change_topology, remove_line_and_hashes])
 def test_an_altered_run_has_the_verdict_broken(folder, capsys, alter):
     alter(folder)
-    assert main(["judge", str(folder), "--json"]) == 2
+    assert main(["runs", "judge", str(folder), "--json"]) == 2
     assert json.loads(capsys.readouterr().out)["verdict"] == "BROKEN"
     assert [figures.verdict for figures in history.load(folder.parent)] == ["BROKEN"]
     assert read_row(folder, {}).verdict == "BROKEN"
@@ -76,11 +76,11 @@ def test_an_altered_run_has_the_verdict_broken(folder, capsys, alter):
 def test_removing_the_file_with_the_hashes_does_not_help(folder):
     remove_line(folder)
     (folder / "run.json").unlink()
-    assert main(["judge", str(folder)]) == 2
+    assert main(["runs", "judge", str(folder)]) == 2
 
 
 @pytest.mark.parametrize(
-    "command", ["logs", "open --no-browser", "jepsen", "replay --until 5s", "chaos replay", "chaos shrink"]
+    "command", ["logs", "open --no-browser", "runs jepsen", "runs replay --until 5s", "chaos replay", "chaos shrink"]
 )
 def test_other_commands_refuse_an_altered_run(folder, capsys, command):
     remove_line(folder)
@@ -90,7 +90,7 @@ def test_other_commands_refuse_an_altered_run(folder, capsys, command):
 
 
 def test_a_moved_run_keeps_its_verdict(folder):
-    assert main(["judge", str(folder.rename(folder.with_name("moved")))]) == 1
+    assert main(["runs", "judge", str(folder.rename(folder.with_name("moved")))]) == 1
 
 
 def test_a_trimmed_episode_keeps_its_verdict_in_the_history(folder):
@@ -102,7 +102,7 @@ def test_an_interrupted_run_has_hashes_too(run):
     run.abandon(KeyboardInterrupt())
     assert main(["logs", str(run.folder)]) == 0
     remove_power_off(run.folder)
-    assert main(["judge", str(run.folder)]) == 2
+    assert main(["runs", "judge", str(run.folder)]) == 2
 
 
 def test_the_log_of_a_killed_run_can_be_read_and_never_passes(run):
@@ -110,7 +110,7 @@ def test_the_log_of_a_killed_run_can_be_read_and_never_passes(run):
     run.close_node_logs()
     remove_line(run.folder)
     assert main(["logs", str(run.folder)]) == 0
-    assert main(["judge", str(run.folder)]) == 2
+    assert main(["runs", "judge", str(run.folder)]) == 2
 
 
 def test_a_run_keeps_its_verdict_in_the_corpus(run, tmp_path, monkeypatch):
@@ -130,7 +130,7 @@ def test_an_edited_verdict_does_not_reach_the_history(folder):
     path = folder / "verdict.json"
     path.write_text(path.read_text().replace("FAIL", "PASS"))
     assert [figures.verdict for figures in history.load(folder.parent)] == ["BROKEN"]
-    assert main(["judge", str(folder)]) == 1  # the evidence is intact
+    assert main(["runs", "judge", str(folder)]) == 1  # the evidence is intact
 
 
 @pytest.mark.parametrize("name", ["run.json", "events.jsonl", "topology.yaml"])

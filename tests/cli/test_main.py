@@ -58,14 +58,13 @@ def test_the_set_of_commands():
         ("attach",),
         ("abort",),
         ("provision",),
-        ("replay",),
-        ("sweep",),
+        ("runs", "replay"),
+        ("chaos", "sweep"),
         ("report",),
-        ("trend",),
-        ("compare",),
-        ("worker",),
-        ("scheduler",),
-        ("certificates",),
+        ("runs", "trend"),
+        ("fleet", "worker"),
+        ("fleet", "scheduler"),
+        ("fleet", "certificates"),
         ("chaos",),
         ("chaos", "run"),
         ("chaos", "replay"),
@@ -85,32 +84,33 @@ def test_the_set_of_commands():
         ("kernel", "check"),
         ("kernel", "path"),
         ("kernel", "key"),
-        ("cache",),
-        ("cache", "export"),
-        ("cache", "import"),
+        ("cluster",),
+        ("runs",),
+        ("fleet",),
+        ("image", "export"),
+        ("image", "import"),
         ("init",),
-        ("up",),
-        ("status",),
-        ("ssh",),
-        ("advance",),
-        ("exec",),
-        ("cp",),
-        ("ssh-config",),
-        ("inventory",),
-        ("note",),
-        ("console",),
-        ("fault",),
-        ("fault", "list"),
-        ("fault", "inject"),
-        ("fault", "heal"),
-        ("down",),
-        ("judge",),
-        ("jepsen",),
+        ("cluster", "up"),
+        ("cluster", "status"),
+        ("cluster", "ssh"),
+        ("cluster", "advance"),
+        ("cluster", "exec"),
+        ("cluster", "cp"),
+        ("cluster", "ssh-config"),
+        ("cluster", "inventory"),
+        ("cluster", "note"),
+        ("cluster", "console"),
+        ("cluster", "fault"),
+        ("cluster", "fault", "list"),
+        ("cluster", "fault", "inject"),
+        ("cluster", "fault", "heal"),
+        ("cluster", "down"),
+        ("runs", "judge"),
+        ("runs", "jepsen"),
         ("reap",),
         ("open",),
         ("logs",),
         ("steps",),
-        ("completion",),
         ("topology",),
         ("topology", "check"),
         ("topology", "schema"),
@@ -121,10 +121,10 @@ def test_the_set_of_commands():
 @pytest.mark.parametrize(
     "arguments",
     [
-        "fault inject {} network-cut node=a networks=b",
-        "fault inject network-cut {} node=a networks=b",
-        "fault inject network-cut node=a {} networks=b",
-        "fault inject network-cut node=a networks=b {}",
+        "cluster fault inject {} network-cut node=a networks=b",
+        "cluster fault inject network-cut {} node=a networks=b",
+        "cluster fault inject network-cut node=a {} networks=b",
+        "cluster fault inject network-cut node=a networks=b {}",
     ],
 )
 @pytest.mark.parametrize("option", ["-c web", "--cluster web", "--cluster=web", "-c web --json", "--json -c web"])
@@ -137,14 +137,14 @@ def test_options_go_anywhere(arguments, option):
 @pytest.mark.parametrize(
     ("arguments", "expected"),
     [
-        ("fault inject maintenance -c web", {"name": "maintenance", "parameters": [], "cluster": "web"}),
-        ("fault heal -c web 3", {"fault": "3", "cluster": "web"}),
-        ("fault heal 3 -c web", {"fault": "3", "cluster": "web"}),
-        ("fault heal -c web", {"fault": "all", "cluster": "web"}),
-        ("console rs-01 -n 3 -c web", {"node": "rs-01", "lines": 3}),
-        ("status --json web", {"cluster": "web", "json": True}),
-        ("down --all", {"all": True, "cluster": None}),
-        ("ssh -c web rs-01 ls -c x", {"cluster": "web", "node": "rs-01", "command": ["ls", "-c", "x"]}),
+        ("cluster fault inject maintenance -c web", {"name": "maintenance", "parameters": [], "cluster": "web"}),
+        ("cluster fault heal -c web 3", {"fault": "3", "cluster": "web"}),
+        ("cluster fault heal 3 -c web", {"fault": "3", "cluster": "web"}),
+        ("cluster fault heal -c web", {"fault": "all", "cluster": "web"}),
+        ("cluster console rs-01 -n 3 -c web", {"node": "rs-01", "lines": 3}),
+        ("cluster status --json web", {"cluster": "web", "json": True}),
+        ("cluster down --all", {"all": True, "cluster": None}),
+        ("cluster ssh -c web rs-01 ls -c x", {"cluster": "web", "node": "rs-01", "command": ["ls", "-c", "x"]}),
     ],
 )
 def test_positional_arguments_between_options(arguments, expected):
@@ -153,7 +153,14 @@ def test_positional_arguments_between_options(arguments, expected):
 
 
 @pytest.mark.parametrize(
-    "arguments", ["fault inject", "fault inject -c web", "fault inject a=b -x", "fault heal 1 2", "console"]
+    "arguments",
+    [
+        "cluster fault inject",
+        "cluster fault inject -c web",
+        "cluster fault inject a=b -x",
+        "cluster fault heal 1 2",
+        "cluster console",
+    ],
 )
 def test_an_incomplete_command_is_refused(arguments, capsys):
     with pytest.raises(SystemExit) as exit_info:
@@ -176,11 +183,11 @@ def test_every_command_has_help(arguments, capsys):
     [
         [],
         ["nonsense"],
-        ["up"],
-        ["fault"],
-        ["judge"],
-        ["up", "x", "--driver", "vmware"],
-        ["console", "n", "-n", "many"],
+        ["cluster", "up"],
+        ["cluster", "fault"],
+        ["runs", "judge"],
+        ["cluster", "up", "x", "--driver", "vmware"],
+        ["cluster", "console", "n", "-n", "many"],
         ["topology", "check"],
     ],
     ids=" ".join,
@@ -192,7 +199,7 @@ def test_wrong_arguments_are_a_usage_error(arguments, capsys):
     assert "usage: fenceline" in capsys.readouterr().err
 
 
-@pytest.mark.parametrize("arguments", ["reap now", "fault heal 1 2", "chaos run web --nonsense"])
+@pytest.mark.parametrize("arguments", ["reap now", "cluster fault heal 1 2", "chaos run web --nonsense"])
 def test_extra_arguments_show_the_usage_of_the_subcommand(arguments, capsys):
     with pytest.raises(SystemExit) as exit_info:
         main(arguments.split())
@@ -205,7 +212,17 @@ def test_extra_arguments_show_the_usage_of_the_subcommand(arguments, capsys):
     [
         arguments
         for arguments in ALL_COMMANDS
-        if arguments not in [("image",), ("kernel",), ("cache",), ("fault",), ("topology",), ("chaos",)]
+        if arguments
+        not in [
+            ("image",),
+            ("kernel",),
+            ("cluster",),
+            ("runs",),
+            ("fleet",),
+            ("cluster", "fault"),
+            ("topology",),
+            ("chaos",),
+        ]
     ],
     ids=" ".join,
 )
@@ -218,9 +235,8 @@ def test_every_command_leads_to_a_function(arguments):
         "judge": ["r"],
         "inject": ["f"],
         "check": ["f"],
-        "compare": ["a", "b"],
-        "cache import": ["f"],
-        "cache export": ["f"],
+        "image import": ["f"],
+        "image export": ["f"],
         "run": ["t"],
         "chaos replay": ["s"],
         "replay": ["r", "--until", "1s"],
@@ -237,7 +253,6 @@ def test_every_command_leads_to_a_function(arguments):
         "certificates": ["d"],
         "cp": ["n:/a", "b"],
         "advance": ["1s"],
-        "completion": ["bash"],
         "note": ["begin", "n"],
     }
     args = make_parser().parse_args([*arguments, *rest.get(" ".join(arguments), rest.get(arguments[-1], []))])
@@ -247,7 +262,7 @@ def test_every_command_leads_to_a_function(arguments):
 
 
 def test_options_after_the_node_belong_to_the_remote_command():
-    args = make_parser().parse_args(["ssh", "-c", "web", "rs-01", "ls", "-l", "--cluster"])
+    args = make_parser().parse_args(["cluster", "ssh", "-c", "web", "rs-01", "ls", "-l", "--cluster"])
     assert (args.cluster, args.node, args.command) == ("web", "rs-01", ["ls", "-l", "--cluster"])
 
 
@@ -257,32 +272,30 @@ def test_options_after_the_node_belong_to_the_remote_command():
 @pytest.mark.parametrize(
     ("arguments", "status", "error"),
     [
-        (["status"], 1, "no cluster is up; bring one up: fenceline up TOPOLOGY"),
-        (["status", "web"], 1, "no cluster 'web' is up"),
-        (["down"], 1, "no cluster is up"),
-        (["down", "web", "--all"], 1, "not both"),
-        (["ssh", "rs-01"], 1, "no cluster is up"),
-        (["console", "rs-01", "-f"], 1, "no cluster is up"),
-        (["fault", "heal"], 1, "no cluster is up"),
-        (["fault", "inject", "power-off", "node=rs-01"], 1, "no cluster is up"),
-        (["fault", "inject", "nonsense"], 1, "no fault 'nonsense'; there are"),
-        (["fault", "inject", "power-off"], 1, "power-off needs node; write: power-off node=NODE"),
-        (["fault", "inject", "power-off", "nod=rs-01"], 1, "not key=value with a parameter of power-off"),
-        (["fault", "inject", "power-off", "node"], 1, "not key=value"),
-        (["fault", "inject", "power-off", "node=a", "node=b"], 1, "given twice"),
-        (["fault", "inject", "packet-drop", "network=service", "percent=101"], 1, "at most 100"),
-        (["fault", "inject", "packet-drop", "network=service", "percent=many"], 1, "many"),
-        (["fault", "inject", "cpu-overload", "node=a", "seconds=11min"], 1, "660 s is not from 1 to 600"),
+        (["cluster", "status"], 1, "no cluster is up; bring one up: fenceline cluster up TOPOLOGY"),
+        (["cluster", "status", "web"], 1, "no cluster 'web' is up"),
+        (["cluster", "down"], 1, "no cluster is up"),
+        (["cluster", "down", "web", "--all"], 1, "not both"),
+        (["cluster", "ssh", "rs-01"], 1, "no cluster is up"),
+        (["cluster", "console", "rs-01", "-f"], 1, "no cluster is up"),
+        (["cluster", "fault", "heal"], 1, "no cluster is up"),
+        (["cluster", "fault", "inject", "power-off", "node=rs-01"], 1, "no cluster is up"),
+        (["cluster", "fault", "inject", "nonsense"], 1, "no fault 'nonsense'; there are"),
+        (["cluster", "fault", "inject", "power-off"], 1, "power-off needs node; write: power-off node=NODE"),
+        (["cluster", "fault", "inject", "power-off", "nod=rs-01"], 1, "not key=value with a parameter of power-off"),
+        (["cluster", "fault", "inject", "power-off", "node"], 1, "not key=value"),
+        (["cluster", "fault", "inject", "power-off", "node=a", "node=b"], 1, "given twice"),
+        (["cluster", "fault", "inject", "packet-drop", "network=service", "percent=101"], 1, "at most 100"),
+        (["cluster", "fault", "inject", "packet-drop", "network=service", "percent=many"], 1, "many"),
+        (["cluster", "fault", "inject", "cpu-overload", "node=a", "seconds=11min"], 1, "660 s is not from 1 to 600"),
         (["image", "path"], 1, "fenceline image build"),
         (["kernel", "path"], 1, "fenceline kernel build"),
-        (["judge", "/nonexistent"], 2, "no run '/nonexistent'"),
-        (["up", "nonsense"], 2, "no topology 'nonsense'"),
-        (["up", "web-iscsi", "--name", "a b"], 1, "'a b' is not a valid cluster name"),
+        (["runs", "judge", "/nonexistent"], 2, "no run '/nonexistent'"),
+        (["cluster", "up", "nonsense"], 2, "no topology 'nonsense'"),
+        (["cluster", "up", "web-iscsi", "--name", "a b"], 1, "'a b' is not a valid cluster name"),
         (["topology", "check", "nonsense"], 2, "no topology 'nonsense'"),
         (["topology", "check", __file__], 2, "test_main.py: the name of a topology file must end in .yaml or .yml"),
         # For these commands 1 is a result, so an error must exit with 2.
-        (["compare", "nowhere", "b"], 2, "nowhere: no such history or folder of runs"),
-        (["compare", __file__, "b"], 2, "test_main.py: not a history: file is not a database"),
         (["chaos", "replay", str(ROOT / "docs")], 2, "docs: contains neither a schedule nor a run: name a"),
         (["chaos", "shrink", "cut.feature"], 2, "cut.feature: run the scenario first"),
         (["init", __file__], 1, "test_main.py/features: Not a directory"),
@@ -292,8 +305,8 @@ def test_options_after_the_node_belong_to_the_remote_command():
             "service: the topology 'web-iscsi' has no 'db'; there are web",
         ),
         (["chaos", "run", "web-iscsi", "--dry-run", "--length", "1s"], 2, "fits into 1 s: give an episode more time"),
-        (["worker", "scheduler.invalid"], 2, "write tls://HOST:PORT"),
-        (["worker", "tcp://scheduler.invalid:8786"], 2, "tcp://scheduler.invalid:8786 has no TLS"),
+        (["fleet", "worker", "scheduler.invalid"], 2, "write tls://HOST:PORT"),
+        (["fleet", "worker", "tcp://scheduler.invalid:8786"], 2, "tcp://scheduler.invalid:8786 has no TLS"),
     ],
     ids=lambda value: " ".join(value) if isinstance(value, list) else None,
 )
@@ -337,7 +350,7 @@ def test_a_driver_that_cannot_be_imported_is_an_ordinary_error(monkeypatch, caps
         raise HostError("the driver plug-in 'odd' can't be imported")
 
     monkeypatch.setattr(cli, "make_parser", make)
-    assert main(["status"]) == 1
+    assert main(["cluster", "status"]) == 1
     assert capsys.readouterr().err == "fenceline: the driver plug-in 'odd' can't be imported\n"
 
 
@@ -362,12 +375,12 @@ def test_an_interrupted_chaos_run_exits_with_130(tmp_path, monkeypatch, capsys):
 
 def test_an_internal_error_shows_a_traceback_only_on_request(monkeypatch, capsys):
     monkeypatch.setattr(control, "find", lambda *_: 1 / 0)
-    assert main(["status"]) == 1
+    assert main(["cluster", "status"]) == 1
     output = capsys.readouterr().err
     assert "internal error: ZeroDivisionError" in output and "Traceback" not in output
     monkeypatch.setenv("FENCELINE_DEBUG", "1")
     with pytest.raises(ZeroDivisionError):
-        main(["status"])
+        main(["cluster", "status"])
 
 
 def test_ctrl_c_is_130(monkeypatch, capsys):
@@ -375,7 +388,7 @@ def test_ctrl_c_is_130(monkeypatch, capsys):
         raise KeyboardInterrupt
 
     monkeypatch.setattr(control, "find", interrupted)
-    assert main(["status"]) == 130
+    assert main(["cluster", "status"]) == 130
     assert capsys.readouterr().err == "fenceline: interrupted\n"
 
 
@@ -400,7 +413,7 @@ def test_a_broken_pipe_is_not_an_error():
 
 def test_an_unwritable_runs_folder_is_reported(tmp_path, capsys):
     (tmp_path / "file").write_text("")
-    assert main(["up", "web-iscsi", "--runs-dir", str(tmp_path / "file")]) == 1
+    assert main(["cluster", "up", "web-iscsi", "--runs-dir", str(tmp_path / "file")]) == 1
     assert "--runs-dir" in capsys.readouterr().err
 
 
@@ -408,7 +421,7 @@ def test_an_unwritable_runs_folder_is_reported(tmp_path, capsys):
 
 
 def test_every_fault_is_listed_and_each_of_its_parameters_explained(capsys):
-    assert main(["fault", "list"]) == 0
+    assert main(["cluster", "fault", "list"]) == 0
     output = capsys.readouterr().out
     listed = {line.split()[0] for line in output.splitlines() if line and not line[0].isspace()}
     for name, cls in FAULTS.items():
@@ -418,15 +431,15 @@ def test_every_fault_is_listed_and_each_of_its_parameters_explained(capsys):
 
 
 def test_faults_are_described_in_full_sentences_and_can_be_filtered(capsys):
-    assert main(["fault", "list", "cut-one"]) == 0
+    assert main(["cluster", "fault", "list", "cut-one"]) == 0
     output = capsys.readouterr().out
     assert output.splitlines()[1].endswith("one node every INTERVAL.") and "power-off" not in output
     for cls in FAULTS.values():
         lines = [line for line in fault_commands.describe(cls)[1:] if not line.startswith("      ")]
         assert lines[-1].endswith("."), lines
-    assert main(["fault", "list", "sectors"]) == 0
+    assert main(["cluster", "fault", "list", "sectors"]) == 0
     assert "first: the first bad sector: a whole number, at least 1\n" in capsys.readouterr().out
-    assert main(["fault", "list", "nonsense"]) == 1
+    assert main(["cluster", "fault", "list", "nonsense"]) == 1
     assert "no fault has 'nonsense' in its name" in capsys.readouterr().err
 
 

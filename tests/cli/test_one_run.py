@@ -58,14 +58,15 @@ def test_log_filters(fenceline, options, texts):
         (("logs", "--grep", "("), 2, "not a regular expression"),
         (("logs", "--node", "rs-9"), 2, "it has rs-01, rs-02"),
         (("logs", "--runs-dir", "nowhere"), 2, "run pytest first"),
-        (("jugde",), 2, "did you mean judge?"),
+        (("runs", "jugde"), 2, "did you mean judge?"),
+        (("judge",), 2, "use `fenceline runs judge`"),
         (("chaos", "shrnk"), 2, "did you mean shrink?"),
-        (("judge", "latest", "--jsno"), 2, "did you mean --json?"),
+        (("runs", "judge", "latest", "--jsno"), 2, "did you mean --json?"),
         (("init", "--ci", "gihtub"), 2, "did you mean github"),
         (("--version",), 0, "fenceline 1."),
         (("steps", "FAILS OVER"), 0, 'Then  "SERVICE" fails over to NODE'),
         (("steps", "banana"), 1, "no step has 'banana'"),
-        (("judge", "latest"), 1, "verdict FAIL"),
+        (("runs", "judge", "latest"), 1, "verdict FAIL"),
     ],
 )
 def test_status_and_message(fenceline, arguments, status, text):
@@ -83,7 +84,7 @@ def test_open_never_shows_a_page_that_came_with_the_folder(fenceline, tmp_path, 
 @pytest.mark.integration
 @pytest.mark.parametrize(
     "command",
-    ["steps", "fault list", "topology list", "topology check web-iscsi", "judge latest", "doctor"],
+    ["steps", "cluster fault list", "topology list", "topology check web-iscsi", "runs judge latest", "doctor"],
 )
 def test_json(fenceline, command, capsys):
     main([*command.split(), "--json"])
@@ -95,9 +96,9 @@ def test_the_help_has_every_command_once():
     assert sorted(commands) == sorted(" ".join(GroupedHelp.GROUPS.values()).split())
 
 
-@pytest.mark.parametrize(("words", "completed"), [("fenceline ju", "judge"), ("fenceline logs --ar", "--around")])
+@pytest.mark.parametrize(("words", "completed"), [("fenceline runs ju", "judge"), ("fenceline logs --ar", "--around")])
 def test_completion_in_bash(fenceline, words, completed):
-    script = f"""{fenceline("completion", "bash")[1]}
+    script = f"""{fenceline("--completion", "bash")[1]}
         COMP_WORDS=({words}); COMP_CWORD={words.count(" ")}; _shtab_fenceline; echo "${{COMPREPLY[@]}}"
     """
     assert subprocess.run(["bash", "-c", script], capture_output=True, text=True, check=True).stdout.split() == [

@@ -6,7 +6,7 @@ from fenceline.core import code_hash
 
 
 def test_run_output_does_not_change_the_code_hash(tmp_path, monkeypatch):
-    """Otherwise `fenceline replay` would refuse every run but the last."""
+    """Otherwise `fenceline runs replay` would refuse every run but the last."""
     monkeypatch.setattr(code_hash, "shipped", lambda part: tmp_path / part)
     (tmp_path / "reports/runs/one").mkdir(parents=True)
     before = code_hash.code_key()

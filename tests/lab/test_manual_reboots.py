@@ -1,4 +1,4 @@
-"""A manual reboot is logged as a fault on a cluster of ``fenceline up``. In a scenario it violates an invariant."""
+"""A manual reboot is logged as a fault on a cluster of ``cluster up``. In a scenario it violates an invariant."""
 
 from __future__ import annotations
 

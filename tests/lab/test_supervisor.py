@@ -164,7 +164,7 @@ def test_a_long_step_does_not_keep_a_cluster_from_being_taken_down():
 
 
 def test_a_disconnected_client_is_noticed():
-    """Regression: after Ctrl-C on `fenceline ssh NODE 'sleep 1000'`, a cluster in virtual time stopped answering."""
+    """Regression: after Ctrl-C on `cluster ssh NODE 'sleep 1000'`, a cluster in virtual time stopped answering."""
     server_end, client_end = socket.socketpair()
     handler = _Handler.__new__(_Handler)
     handler.request = server_end
@@ -176,7 +176,7 @@ def test_a_disconnected_client_is_noticed():
 
 
 def up_process(tmp_path: Path, behaviour: str) -> tuple[subprocess.Popen, control.ClusterInfo]:
-    """Start ``fenceline up`` in a subprocess, and wait until its supervisor is starting the cluster."""
+    """Start ``fenceline cluster up`` in a subprocess, and wait until its supervisor is starting the cluster."""
     script = (
         "import json, sys; sys.path.insert(0, sys.argv[1])\n"
         "from fenceline.lab.launch import ClusterSpec, launch; from tests.fakecluster import COMMAND\n"
@@ -244,7 +244,7 @@ def test_two_clusters_need_different_names_and_commands_must_name_one(tmp_path):
     control.request(first, "down")
     assert control.find(None) == second
     control.request(second, "down")
-    with pytest.raises(control.ControlError, match="no cluster is up; bring one up: fenceline up"):
+    with pytest.raises(control.ControlError, match="no cluster is up; bring one up: fenceline cluster up"):
         control.find(None)
 
 

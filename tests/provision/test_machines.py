@@ -72,7 +72,7 @@ def test_a_scenario_provisions_its_cluster_once_and_replays(project, result_fold
     (saved,) = (path for path in (project / "reports" / "runs").iterdir() if not path.is_symlink())
     last_event = len((saved / "events.jsonl").read_text().splitlines()) - 5
     look = "cat /etc/apt/apt.conf.d/* /etc/keepalived/keepalived.conf"
-    replay = run("fenceline.cli", "replay", str(saved), f"--until=event {last_event}", "--exec", "web2", look)
+    replay = run("fenceline.cli", "runs", "replay", str(saved), f"--until=event {last_event}", "--exec", "web2", look)
     assert replay.returncode == 0 and "vrrp_script nginx_runs" in replay.stdout, replay.stdout
     assert "TASK" not in replay.stdout and "Proxy" not in replay.stdout
     again = run("fenceline.cli", "provision", "web", "--feature", "features/acceptance.feature")

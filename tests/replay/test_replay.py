@@ -353,7 +353,8 @@ def output_of(finished_run, tmp_path, monkeypatch, capsys):
 
 
 @pytest.mark.parametrize(
-    ("command", "starts"), [("replay --until 1s", False), ("replay --until 1s --force", True), ("chaos replay", True)]
+    ("command", "starts"),
+    [("runs replay --until 1s", False), ("runs replay --until 1s --force", True), ("chaos replay", True)],
 )
 def test_a_command_names_the_differences_before_it_starts(output_of, tmp_path, command, starts):
     fake_image(tmp_path).packages.write_text("libqb=2.0.7\n")
@@ -362,7 +363,7 @@ def test_a_command_names_the_differences_before_it_starts(output_of, tmp_path, c
     assert ("machines would start" in output) == starts
 
 
-@pytest.mark.parametrize("command", ["replay --until 1s --force", "chaos replay"])
+@pytest.mark.parametrize("command", ["runs replay --until 1s --force", "chaos replay"])
 def test_a_replayable_run_does_not_start_once_it_is_altered(output_of, finished_run, command):
     assert "machines would start" in output_of(command)
     log = finished_run / "events.jsonl"

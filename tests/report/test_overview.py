@@ -13,7 +13,6 @@ from fenceline.core.build import begin_session, build_facts
 from fenceline.core.lock import mark_in_use
 from fenceline.report import history
 from fenceline.report.changes import flat_settings, topology_changes
-from fenceline.report.compare import compare
 from fenceline.report.history import Figures, IncidentFigures, RunKind, Series
 from fenceline.report.history_page import history_page
 from fenceline.report.overview import overview
@@ -118,7 +117,12 @@ def test_a_title_does_not_make_a_scenario_chaos(tmp_path, origin, kind):
     assert make_runs(tmp_path, [4], scenario="chaos: cut", origin=origin)[0].kind is kind
 
 
-@pytest.mark.xfail(strict=True, raises=AssertionError, reason="only the mean of a build is tested")
+@pytest.mark.parametrize(("slow_runs", "is_flagged"), [(20, True), (8, True), (1, False), (0, False)])
+def test_two_sessions_are_enough_to_try_a_change(slow_runs, is_flagged):
+    before = [14.5 + number / 100 for number in range(20)]
+    assert bool(overview(builds([before, [40] * slow_runs + before[slow_runs:]], [2])).regressions) is is_flagged
+
+
 def test_one_run_in_twelve_that_doubles_is_a_regression():
     assert overview(builds([[10] * 12] * 14 + [[10] * 11 + [20]] * 10, [15])).regressions
 
@@ -235,12 +239,12 @@ def test_names_are_escaped(tmp_path):
 
 def test_the_command_fails_until_the_regressions_are_accepted(tmp_path, capsys, monkeypatch):
     make_runs(tmp_path / "runs", USUAL + [19.4] * 4 + [25.0] * 4)
-    command = ["trend", "--runs-dir", str(tmp_path / "runs")]
+    command = ["runs", "trend", "--runs-dir", str(tmp_path / "runs")]
     assert main([*command, "--markdown"]) == 0 and "| PASS, slower | 25.00 s |" in capsys.readouterr().out
     assert main([*command, "--fail-on-regression"]) == 1
     assert main([*command, "--accept"]) == 0
     moved = shutil.move(tmp_path / "runs", tmp_path / "moved")
-    command = ["trend", "--fail-on-regression", "--runs-dir", str(moved)]
+    command = ["runs", "trend", "--fail-on-regression", "--runs-dir", str(moved)]
     assert main(command) == 0
     make_run(moved, 20, 31.0, pacemaker="3")
     assert main(command) == 1
@@ -280,7 +284,6 @@ def test_namesakes_are_separate_but_a_moved_scenario_is_not(tmp_path, files, bui
         edit(make_run(tmp_path / "new", number, origin=f"{file}::test") / "run.json", build=build)
     runs = history.load(tmp_path / "new")
     assert [row.where for row in overview(runs).rows] == places
-    assert len(compare(make_runs(tmp_path / "old", [4], origin="a::test"), runs)) == 1
 
 
 def test_a_killed_run_is_broken_but_a_running_one_is_not(tmp_path):
@@ -308,7 +311,7 @@ def test_a_repeated_ci_job_shows_its_own_build(tmp_path, monkeypatch, capsys):
         edit(make_run(tmp_path / "runs", number, verdict=verdict) / "run.json", build=build)
     monkeypatch.setenv("GITHUB_RUN_ID", "7")
     monkeypatch.setenv("GITHUB_RUN_NUMBER", "7")
-    main(["trend", "--runs-dir", str(tmp_path / "runs")])
+    main(["runs", "trend", "--runs-dir", str(tmp_path / "runs")])
     assert "did not pass" in capsys.readouterr().out
 
 

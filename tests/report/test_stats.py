@@ -7,10 +7,8 @@ import pytest
 from fenceline.report.stats import (
     Duration,
     bootstrap,
-    cliffs_delta,
     distribution,
     percentile,
-    rank_test,
     run_failover_time,
 )
 
@@ -34,26 +32,6 @@ def test_bootstrap_is_seeded_and_holds_the_median():
 def test_distribution():
     known = distribution([Duration(1.0), Duration(2.0), Duration(3.0)])
     assert (known.n, known.median, known.minimum, known.maximum) == (3, 2.0, 1.0, 3.0)
-
-
-def test_cliffs_delta():
-    assert cliffs_delta([1, 2], [3, 4]) == 1.0
-    assert cliffs_delta([3, 4], [1, 2]) == -1.0
-    assert cliffs_delta([1, 2], [1, 2]) == 0.0
-
-
-def test_rank_test_against_the_tables():
-    # U = 0 of 4 and 4: 1 of 70 orders
-    assert rank_test([1, 2, 3, 4], [5, 6, 7, 8]) == pytest.approx(1 / 70)
-    assert rank_test([5, 6, 7, 8], [1, 2, 3, 4]) == pytest.approx(1.0)
-    # U = 8 of 12; of the 35 orders, 1 + 1 + 2 + 3 + 4 have 8 or more
-    assert rank_test([1, 4, 5], [2, 3, 6, 7]) == pytest.approx(11 / 35)
-
-
-def test_rank_test_with_ties_is_an_approximation():
-    assert rank_test([1, 1, 1, 1], [1, 1, 1, 1]) == 1.0
-    assert rank_test([1, 1, 2, 2, 3] * 4, [3, 4, 4, 5, 5] * 4) < 0.001
-    assert rank_test(list(range(30)), list(range(30))) == pytest.approx(0.5, abs=0.02)
 
 
 def test_a_statistic_is_a_lower_bound_if_an_unfinished_time_could_raise_it():

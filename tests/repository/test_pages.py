@@ -35,7 +35,7 @@ IN_PROCESS = ("up", "status", "fault", "console", "down")
 EXPECTED_OUTPUT = [
     ("fenceline doctor", "drivers that work: "),
     ("pytest", "1 failed"),  # the fake cluster has no network that could be cut
-    ('fenceline judge "$(ls reports/runs | tail -n 1)"', "verdict "),
+    ('fenceline runs judge "$(ls reports/runs | tail -n 1)"', "verdict "),
     ("fenceline topology check shop", "services.web.group.1.address: 192.168.98.244 is not in the service network"),
     (
         "pytest --collect-only -q features/shop.feature",
@@ -166,7 +166,7 @@ def test_the_example_plugin_is_found_and_works(tmp_path, shell):
     assert done.returncode == 0 and json.loads(done.stdout.splitlines()[-1]) == {"running": True}, done.stdout
     done = shell("pytest --collect-only -q blink.feature", tmp_path, PYTHONPATH=path)
     assert "blink.feature::test_a_blink_is_tolerated" in done.stdout, done.stdout
-    assert "blink" in shell("fenceline fault list", tmp_path, PYTHONPATH=path).stdout
+    assert "blink" in shell("fenceline cluster fault list", tmp_path, PYTHONPATH=path).stdout
     nodes = "".join(
         f"  node {{\n    name: n{number}\n    nodeid: {number}\n    ring0_addr: 10.0.0.{number}\n  }}\n"
         for number in range(1, 10)

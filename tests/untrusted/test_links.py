@@ -114,7 +114,7 @@ def test_init_writes_nothing_through_a_linked_folder(sent, host):
 
 def test_the_latest_run_is_not_a_link_to_another_folder(sent, host, capsys):
     (sent / "runs/zz").symlink_to(write_run(host / "run"))
-    assert main(["judge", "latest", "--runs-dir", str(sent / "runs")]) == 2
+    assert main(["runs", "judge", "latest", "--runs-dir", str(sent / "runs")]) == 2
     assert "symbolic link" in capsys.readouterr().err
 
 

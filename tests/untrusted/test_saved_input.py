@@ -66,7 +66,7 @@ def refusal(capsys, *arguments):
 
 
 def replay(run, *options):
-    return "replay", str(run), "--until", "1s", "--force", *options
+    return "runs", "replay", str(run), "--until", "1s", "--force", *options
 
 
 @pytest.mark.parametrize("field", EXECUTABLE)
@@ -79,7 +79,7 @@ def test_a_schedules_changes_need_the_option(field):
 
 
 @pytest.mark.parametrize("route", ["changes", "topology file", "daemon file", "given", "run's topology"])
-@pytest.mark.parametrize("command", [("chaos", "replay"), ("chaos", "shrink"), ("sweep",)])
+@pytest.mark.parametrize("command", [("chaos", "replay"), ("chaos", "shrink"), ("chaos", "sweep")])
 def test_every_route_to_an_executable_field_is_closed(command, route, project, capsys):
     folder = project / "bug-report/run"
     if route == "changes":
@@ -97,7 +97,7 @@ def test_every_route_to_an_executable_field_is_closed(command, route, project, c
         write_run(folder, given={"topology": "web-iscsi", "changes": RUN})
     else:
         write_run(folder, RUN)
-    second_fault = ("--fault", "power-off", "node=rs-02") if command == ("sweep",) else ()
+    second_fault = ("--fault", "power-off", "node=rs-02") if command == ("chaos", "sweep") else ()
     assert "--allow-executable" in refusal(capsys, *command, folder, *second_fault)
 
 
@@ -118,7 +118,7 @@ def test_schedules_generated_for_a_named_topology_file_need_no_option(tmp_path):
 def test_replay_refuses_a_runs_executable_field_and_judge_does_not(tmp_path, host, capsys):
     run = write_run(tmp_path / "run", {**RUN, "stack": {"config": str(host)}})
     assert "guest.run" in refusal(capsys, *replay(run))
-    main(["judge", str(run)])
+    main(["runs", "judge", str(run)])
     assert "--allow" not in capsys.readouterr().err
 
 
@@ -203,7 +203,7 @@ def test_a_malformed_run_gets_a_message(name, text, tmp_path, capsys):
     run = write_run(tmp_path / "runs/run")
     (run / name).write_text(text)
     runs = ("--runs-dir", str(run.parent))
-    for command in (replay(run), ("judge", str(run)), ("report", *runs)):
+    for command in (replay(run), ("runs", "judge", str(run)), ("report", *runs)):
         main(command)
         assert "internal error" not in capsys.readouterr().err
 
@@ -220,7 +220,7 @@ def test_an_event_with_nonsense_data_gets_a_message(kind, data, tmp_path, capsys
     run = write_run(tmp_path / "runs/run")
     with (run / "events.jsonl").open("a") as log:
         log.write(Event(6 * 10**9, "scenario", None, kind, data).to_json() + "\n")
-    assert main(["judge", str(run)]) != 0
+    assert main(["runs", "judge", str(run)]) != 0
     assert f"BROKEN: evidence: the log is damaged: the data of {kind} at 6.000 s" in capsys.readouterr().out
     assert "events.jsonl: an event's data" in refusal(capsys, "chaos", "replay", run)
     assert read_row(run, {}).verdict == "BROKEN"
@@ -246,7 +246,7 @@ def test_a_verdict_with_nonsense_data_does_not_corrupt_the_history(old, new, tmp
 
 
 def test_judge_prints_no_terminal_control_sequence_from_a_log(tmp_path, capsys):
-    main(["judge", str(write_run(tmp_path / "run", text="a\x1b]0;title\x07"))])
+    main(["runs", "judge", str(write_run(tmp_path / "run", text="a\x1b]0;title\x07"))])
     output = capsys.readouterr().out
     assert "title" in output and "\x1b" not in output
 

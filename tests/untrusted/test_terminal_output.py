@@ -26,13 +26,13 @@ def test_an_error_message_has_no_escapes(command, tmp_path, capsys):
 
 def test_a_usage_error_has_no_escapes_from_a_file_name(capsys):
     with pytest.raises(SystemExit):
-        main(["judge", "run", ESCAPES])
+        main(["runs", "judge", "run", ESCAPES])
     assert_harmless(capsys.readouterr().err)
 
 
 def test_json_has_no_escapes_and_keeps_its_values(tmp_path, capsys):
     text = f"{ESCAPES}\x7f\U000e0001"
-    main(["judge", "--json", str(write_run(tmp_path / "run", text=text))])
+    main(["runs", "judge", "--json", str(write_run(tmp_path / "run", text=text))])
     output = capsys.readouterr().out
     assert_harmless(output)
     assert json.dumps(text)[1:-1] in json.dumps(json.loads(output))

@@ -30,7 +30,7 @@ class Contract:
     def __init__(self, site: Site) -> None:
         self._site, self._nodes = site, site.topology.cluster_nodes
         self._ssh_config = site.folder / "observer_ssh_config"
-        self._ssh_config.write_text(run(FENCELINE, "ssh-config", site.name))
+        self._ssh_config.write_text(run(FENCELINE, "cluster", "ssh-config", site.name))
         service = site.topology.services[site.service]
         self._vip = f"inet {service.required_vip.address}/"
         self._movable = (self._vip, f":{service.port}", "/srv/", "fenceline-ledger")

@@ -149,7 +149,7 @@ class Scenario:
 
     @_step("when")
     def inject(self, /, fault: str, **parameters: Any) -> None:
-        """Inject a fault of `fenceline fault list`, and wait until it is observed. If it is not, the run is INVALID."""
+        """Inject a fault of `cluster fault list`, and wait until it is observed. If it is not, the run is INVALID."""
         self._context.faults.inject(fault, **resolve_roles(fault, parameters, self._context.node))
 
     @_step("when")

@@ -24,7 +24,7 @@ from fenceline.core.errors import HostError
 from fenceline.core.terminal import one_line
 from fenceline.host.process import signal_group
 
-#: Names a file to use instead of ~/.ssh/config. ``fenceline exec`` sets it.
+#: Names a file to use instead of ~/.ssh/config. ``fenceline cluster exec`` sets it.
 CONFIG_VARIABLE = "FENCELINE_SSH_CONFIG"
 _TOOL_TIMEOUT_S = 20.0
 

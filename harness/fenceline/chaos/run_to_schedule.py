@@ -1,6 +1,6 @@
 """Converts a scenario's saved run to a schedule, the timed list of faults that an episode runs.
 
-The run can then be replayed, reduced to the faults that matter, or repeated with a second fault (``fenceline sweep``).
+The run can then be replayed, reduced to the faults that matter, or repeated with a second fault (``chaos sweep``).
 """
 
 from __future__ import annotations

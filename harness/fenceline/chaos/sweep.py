@@ -223,10 +223,11 @@ def features_of(
             action = action.model_copy(update={"at": None, "after": anchor[0], "delay": round(anchor[1], 3)})
         schedule = plan.base.with_actions([*plan.base.actions, action])
         notes = [
-            f"found by fenceline sweep: {plan.second_fault} {_assignments_text(parameters)} at {point.at_s:.9f} s, "
+            f"found by fenceline chaos sweep: {plan.second_fault} {_assignments_text(parameters)} at "
+            f"{point.at_s:.9f} s, "
             "just after "
             f"{point.description}",
-            f"to the nanosecond: fenceline replay {outcome.folder} --until 'event {point.number}'",
+            f"to the nanosecond: fenceline runs replay {outcome.folder} --until 'event {point.number}'",
         ]
         yield number, feature_text(FailingSchedule(schedule, outcome.violated[0], "1 of 1"), topology, notes)
 

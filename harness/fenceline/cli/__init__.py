@@ -11,6 +11,8 @@ import sys
 from collections.abc import Sequence
 from importlib.metadata import version
 
+import shtab
+
 from fenceline.cli.arguments import adopt, chaos, cluster, host, runs
 from fenceline.cli.arguments.base import Commands, GroupedHelp, Parser
 from fenceline.core import trust
@@ -38,31 +40,26 @@ def make_parser() -> argparse.ArgumentParser:
         "for experiments, checks configurations, and analyses saved runs.",
     )
     parser.add_argument("--version", action="version", version=f"fenceline {version(DISTRIBUTION)}")
+    shtab.add_argument_to(parser, "--completion", help="print the script that completes commands in this shell")
     trust.add_options(parser.add_argument_group("trust options, before or after any command").add_argument)
     commands = Commands(parser, "command_name")
-    host.add_doctor(commands)
     host.add_init(commands)
-    host.add_image(commands)
-    host.add_kernel(commands)
-    host.add_cache(commands)
-    cluster.add_cluster(commands)
-    cluster.add_fault(commands)
-    runs.add_viewing(commands)
-    runs.add_judge(commands)
-    runs.add_export(commands)
-    runs.add_replay(commands)
-    chaos.add_sweep(commands)
-    runs.add_history(commands)
-    chaos.add_chaos(commands)
-    chaos.add_fleet(commands)
-    host.add_reap(commands)
-    host.add_completion(commands)
+    host.add_doctor(commands)
     runs.add_steps(commands)
-    runs.add_topology(commands)
-    adopt.add_lint(commands)
+    runs.add_viewing(commands)
+    runs.add_report(commands)
+    chaos.add_chaos(commands)
+    host.add_reap(commands)
+    cluster.add_provision(commands)
     adopt.add_accept(commands)
     adopt.add_attach(commands)
-    cluster.add_provision(commands)
+    adopt.add_lint(commands)
+    cluster.add_cluster(commands)
+    runs.add_runs(commands)
+    runs.add_topology(commands)
+    chaos.add_fleet(commands)
+    host.add_image(commands)
+    host.add_kernel(commands)
     return parser
 
 

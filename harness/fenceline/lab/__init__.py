@@ -1,1 +1,1 @@
-"""Clusters that ``fenceline up`` leaves running in the background, each under a supervisor process."""
+"""Clusters that ``fenceline cluster up`` leaves running in the background, each under a supervisor process."""

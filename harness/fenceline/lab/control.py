@@ -1,4 +1,4 @@
-"""Finds the clusters of ``fenceline up``, and sends requests to their supervisors.
+"""Finds the clusters of ``fenceline cluster up``, and sends requests to their supervisors.
 
 A supervisor is the background process that keeps one cluster running. Each cluster has three files in ``clusters/`` of
 the state folder. Its supervisor holds a lock on ``NAME.lock`` for as long as it lives, so a free lock marks leftovers.
@@ -123,7 +123,7 @@ class NameLock:
             os.close(fd)
         raise ControlError(
             f"a cluster {self.name!r} is up already: give this one another name (--name), or take "
-            f"that one down: fenceline down {self.name}"
+            f"that one down: fenceline cluster down {self.name}"
         )
 
     def publish(self, info: ClusterInfo) -> None:
@@ -256,7 +256,7 @@ def _hint(clusters: list[ClusterInfo]) -> str:
     dead = dead_names()
     if dead:
         return f"the supervisor of {', '.join(dead)} was killed: remove what it left with `fenceline reap`"
-    return "bring one up: fenceline up TOPOLOGY"
+    return "bring one up: fenceline cluster up TOPOLOGY"
 
 
 def nodes_of(info: ClusterInfo) -> tuple[str, ...]:
@@ -285,7 +285,7 @@ def request(info: ClusterInfo, op: str, timeout_s: float = 120.0, **arguments: A
     """
     if not info.ready:
         raise ControlError(
-            f"{info.name} is still coming up; wait for `fenceline up`, or follow it: "
+            f"{info.name} is still coming up; wait for `fenceline cluster up`, or follow it: "
             f"tail -f {Path(info.run) / 'supervisor.log'}"
         )
     try:

@@ -1,4 +1,4 @@
-"""Keeps the cluster of a failed scenario running for inspection, as if ``fenceline up`` had started it."""
+"""Keeps the cluster of a failed scenario running for inspection, as if ``fenceline cluster up`` had started it."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ from fenceline.scenario.context import ScenarioContext
 
 
 def keep_until_down(context: ScenarioContext) -> None:
-    """Serve the commands for running clusters until ``fenceline down``, and then take the scenario's cluster down.
+    """Serve the commands for running clusters until ``cluster down``, and then take the scenario's cluster down.
 
     The run has been judged already. Nothing that happens from now on is recorded.
 
@@ -29,9 +29,9 @@ def keep_until_down(context: ScenarioContext) -> None:
         _KeptCluster(spec, name_lock, context).serve(
             lambda: context.pool.progress.notice(
                 f"the cluster keeps running as {name}, with its faults. In another terminal:\n"
-                f"    fenceline status {name}\n"
-                f"    fenceline ssh --cluster {name} {cluster.topology.cluster_nodes[0]}\n"
-                f"    fenceline down {name}    # pytest then goes on"
+                f"    fenceline cluster status {name}\n"
+                f"    fenceline cluster ssh --cluster {name} {cluster.topology.cluster_nodes[0]}\n"
+                f"    fenceline cluster down {name}    # pytest then goes on"
             )
         )
     finally:

@@ -48,7 +48,7 @@ class StartupPipe:
     """The supervisor's end of the pipe. Every message also goes to standard error, which is its log."""
 
     def __init__(self, fd: int) -> None:
-        os.set_inheritable(fd, False)  # A machine that inherited it would keep ``fenceline up`` waiting.
+        os.set_inheritable(fd, False)  # A machine that inherited it would keep ``fenceline cluster up`` waiting.
         self._fd = fd
 
     def progress(self, text: str) -> None:

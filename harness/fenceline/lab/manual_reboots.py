@@ -1,6 +1,6 @@
 """Records a manual reboot or shutdown of a node as a fault.
 
-In a scenario, a node that goes down without a fault is a violation. On a cluster of ``fenceline up``, somebody may
+In a scenario, a node that goes down without a fault is a violation. On a cluster of ``cluster up``, somebody may
 simply have typed ``reboot -f``.
 """
 

@@ -1,4 +1,4 @@
-"""Implements ``fenceline note``, which marks periods in which a person or another tool changes a running cluster.
+"""Implements ``cluster note``, which marks periods in which a person or another tool changes a running cluster.
 
 Such a period is logged as a fault that may do anything, so only the safety invariants (such as no two mounts, and no
 two owners of an address) are checked in it.
@@ -42,7 +42,7 @@ class Notes:
             raise ClusterError(f"{name!r} is not a valid name: use 1 to 80 characters, without a space at either end")
         with self._lock:
             if name in self._open:
-                raise ClusterError(f"{name!r} has begun already; end it first: fenceline note end {name!r}")
+                raise ClusterError(f"{name!r} has begun already; end it first: fenceline cluster note end {name!r}")
             self._count += 1
             fault_id = self._open[name] = f"note {self._count}"
             impact = changed_by_hand(self._cluster.topology)

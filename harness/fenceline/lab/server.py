@@ -1,4 +1,4 @@
-"""The control socket of the process behind ``fenceline up``. Each request and each reply is one line of JSON."""
+"""The control socket of the process behind ``cluster up``. Each request and each reply is one line of JSON."""
 
 from __future__ import annotations
 

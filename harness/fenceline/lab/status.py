@@ -1,4 +1,4 @@
-"""The status of a running cluster as plain data, for ``fenceline status``."""
+"""The status of a running cluster as plain data, for ``fenceline cluster status``."""
 
 from __future__ import annotations
 

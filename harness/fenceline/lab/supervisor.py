@@ -1,4 +1,4 @@
-"""The process behind ``fenceline up``.
+"""The process behind ``fenceline cluster up``.
 
 It owns one cluster and its run, and keeps the BMCs and observers running. It serves the requests of
 ``fenceline.lab.control`` until it gets ``down`` or SIGTERM.
@@ -64,7 +64,7 @@ class Supervisor:
         self.log: EventLog = ThinLog()
         self.run = Run(
             Path(spec.run),
-            RunInfo(f"fenceline up {spec.name}", "fenceline up", (), 0, spec.driver),
+            RunInfo(f"fenceline cluster up {spec.name}", "fenceline cluster up", (), 0, spec.driver),
             self.log,
         )
         self._name_lock = name_lock

@@ -125,7 +125,8 @@ class StackModel(Strict):
     start: Literal["boot", "never"] = Field(
         "boot",
         description=(
-            "when a member starts its cluster software; never: you start it by hand, on a cluster from `fenceline up`"
+            "when a member starts its cluster software; never: you start it by hand, on a cluster from "
+            "`fenceline cluster up`"
         ),
     )
 

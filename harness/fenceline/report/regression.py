@@ -5,8 +5,9 @@ baseline by lasting: it ends when the failover is fast again, or when the user a
 
 A step in one phase may vanish in the scatter of the others, so each phase is tested too.
 
-The rank test of ``fenceline compare`` ignores the size of a step, and so can decide nothing from one or two runs.
-Student's t-test can. ``benchmarks/regression_detection.py`` measures the effect of the constants.
+A rank test ignores the size of a step, and so can decide nothing from one or two runs. Student's t-test can. A mean
+hides a few slow runs, so after a recorded change Fisher's exact test compares their share too.
+``benchmarks/regression_detection.py`` measures the effect of the constants.
 """
 
 from __future__ import annotations
@@ -21,7 +22,7 @@ from fenceline.model.verdict import Verdict
 from fenceline.report.builds import Build, Point
 from fenceline.report.changes import Change, changes_text
 from fenceline.report.history import Figures
-from fenceline.report.stats import Duration, t_test
+from fenceline.report.stats import Duration, fisher_p_lower, t_test
 
 #: A rise must exceed this share of the earlier downtime, these seconds, and the error of a build's mean.
 MIN_RISE, MIN_RISE_S = 0.1, 0.05
@@ -42,6 +43,8 @@ _WINDOW = 20
 _ENOUGH_BUILDS = 4
 #: An earlier build that took this many times as long as the slow ones is an outlier, whose variance would hide them.
 _OUTLIER_FACTOR = 1.5
+#: A run is slow if it takes this many times the earlier downtime, plus its error bound.
+_SLOW_FACTOR = 1.2
 
 
 @dataclass(frozen=True, slots=True)
@@ -151,7 +154,8 @@ def _steps(samples: list[_Sample], first_start: int, tests: int) -> Iterator[tup
     """Yield (p-value by significance level, index, builds of the baseline) for each significant rise."""
     for start in range(first_start, len(samples)):
         for before in _baselines(samples[max(start - _WINDOW, 0) : start]):
-            if (share := tests * _p_slower(before, samples[start:]) / _alpha(samples[start])) < 1:
+            p_value = min(_p_slower(before, samples[start:]), _p_more_slow_runs(before, samples[start:]))
+            if (share := tests * p_value / _alpha(samples[start])) < 1:
                 yield share, start, {sample.build for sample in before}
 
 
@@ -213,7 +217,8 @@ def _p_slower(before: list[_Sample], after: list[_Sample]) -> float:
     whole_s = median(run.downtime_s for run in _runs(before)) if before[0].phase_s else 0.0
     rise_s = max(MIN_RISE * before_s, MIN_RISE_S, error_s, _MIN_PHASE_RISE * whole_s)
     is_slow = min(_level_s(after[-CONFIRMING_BUILDS:]), _level_s(after[-_WINDOW:])) > before_s + rise_s
-    if not is_slow or not _stays_above(after, before_s + rise_s / 2):  # half, so that noise does not end the flag
+    # Half of the rise is enough in between, so that noise does not end the flag.
+    if not is_slow or not _lasts([sample.mean_s > before_s + rise_s / 2 for sample in after]):
         return 1.0
     limit_s = _OUTLIER_FACTOR * max(_level_s(after[:_WINDOW]), before_s)
     usual = [sample for sample in before if sample.mean_s <= limit_s]
@@ -229,12 +234,23 @@ def _p_slower(before: list[_Sample], after: list[_Sample]) -> float:
     return t_test(values(usual), [min(seconds, cap_s) for seconds in slow_s])
 
 
-def _stays_above(samples: list[_Sample], limit_s: float) -> bool:
-    """Return whether ``samples`` begin and end above ``limit_s``, and do not recover in between."""
-    stretches = groupby(sample.mean_s > limit_s for sample in samples)
-    return min(samples[0].mean_s, samples[-1].mean_s) > limit_s and all(
-        is_above or len(list(stretch)) < _RECOVERED_BUILDS for is_above, stretch in stretches
-    )
+def _p_more_slow_runs(before: list[_Sample], after: list[_Sample]) -> float:
+    """Return the p-value for "since a recorded change, more runs are slow", or 1 if that has not lasted."""
+    limit_s = _SLOW_FACTOR * _level_s(before) + MIN_RISE_S
+
+    def slow(samples: list[_Sample]) -> list[bool]:
+        return [run.downtime_s - run.plus_minus > limit_s for run in _runs(samples)]
+
+    if not after[0].changes or after[0].phase_s or not _lasts([any(slow([sample])) for sample in after]):
+        return 1.0
+    old, new = slow(before), slow(after[:_WINDOW])
+    return fisher_p_lower(sum(old), len(old), sum(new), len(new))
+
+
+def _lasts(are_slow: list[bool]) -> bool:
+    """Return whether the first and the last build ``are_slow``, and the builds in between do not recover."""
+    stays = all(is_slow or len(list(stretch)) < _RECOVERED_BUILDS for is_slow, stretch in groupby(are_slow))
+    return are_slow[0] and are_slow[-1] and stays
 
 
 def _alpha(first: _Sample) -> float:

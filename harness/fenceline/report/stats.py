@@ -5,13 +5,10 @@ from __future__ import annotations
 import math
 import random
 import statistics
-from collections import Counter
 from collections.abc import Sequence
 from dataclasses import asdict, dataclass, replace
-from functools import cache
 from typing import NamedTuple
 
-EXACT_UP_TO = 400  # the rank test is exact up to this product of the sample sizes
 _NEVER_S = 1e12  # longer than any measurement; infinity cannot be interpolated
 
 
@@ -124,50 +121,6 @@ def distribution(durations: Sequence[Duration], seed: int = 1) -> Distribution:
         return least
     most = asdict(summary([duration.at_most_s for duration in durations]))
     return replace(least, lower_bounds=tuple(name for name, value in asdict(least).items() if value != most[name]))
-
-
-def cliffs_delta(before: Sequence[float], after: Sequence[float]) -> float:
-    """Return Cliff's delta: the share of pairs in which ``after`` is larger, minus the share in which it is smaller.
-
-    Raises:
-        ValueError: If a sample is empty.
-    """
-    if not before or not after:
-        raise ValueError("no values")
-    return sum((b > a) - (b < a) for a in before for b in after) / (len(before) * len(after))
-
-
-def rank_test(before: Sequence[float], after: Sequence[float]) -> float:
-    """Return the one-sided p-value of the Mann-Whitney test that ``after`` is larger than ``before``.
-
-    The result is exact for small samples without ties. Otherwise it uses the normal approximation with a tie
-    correction.
-
-    Raises:
-        ValueError: If a sample is empty.
-    """
-    if not before or not after:
-        raise ValueError("no values")
-    m, n = len(before), len(after)
-    u = sum((b > a) + 0.5 * (b == a) for a in before for b in after)
-    ties = [count for count in Counter([*before, *after]).values() if count > 1]
-    if not ties and m * n <= EXACT_UP_TO:
-        return sum(_orderings(m, n, k) for k in range(int(u), m * n + 1)) / math.comb(m + n, m)
-    size = m + n
-    variance = m * n / 12 * (size + 1 - sum(t**3 - t for t in ties) / (size * (size - 1)))
-    if variance <= 0:
-        return 1.0
-    return 0.5 * math.erfc((u - m * n / 2 - 0.5) / math.sqrt(2 * variance))
-
-
-@cache
-def _orderings(m: int, n: int, u: int) -> int:
-    """Return the number of orderings of ``m`` and ``n`` values whose U statistic is ``u``."""
-    if u < 0 or u > m * n:
-        return 0
-    if m == 0 or n == 0:
-        return int(u == 0)
-    return _orderings(m, n - 1, u - m) + _orderings(m - 1, n, u)
 
 
 def t_test(before: Sequence[float], after: Sequence[float]) -> float:

@@ -1,6 +1,6 @@
 """Injection points: the events of a run after which an extra action may change what the cluster does.
 
-``fenceline sweep`` repeats a run once for each point, with a second fault right after it. The step "at every moment
+``chaos sweep`` repeats a run once for each point, with a second fault right after it. The step "at every moment
 between ..." uses them too.
 """
 

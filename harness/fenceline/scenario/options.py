@@ -127,16 +127,17 @@ _OPTIONS: dict[str, dict[str, Any]] = {
     },
     "scheduler": {
         "metavar": "ADDRESS",
-        "help": "run the scenarios on the worker hosts of this scheduler: tls://HOST:8786 (see `fenceline worker`)",
+        "help": "run the scenarios on the worker hosts of this scheduler: tls://HOST:8786 (see `fenceline "
+        "fleet worker`)",
     },
     "certificates": {
         "type": Path,
         "metavar": "DIR",
-        "help": "the folder with ca.pem, client.pem and client.key from `fenceline certificates`",
+        "help": "the folder with ca.pem, client.pem and client.key from `fenceline fleet certificates`",
     },
     "keep-on-failure": {
         "action": "store_true",
-        "help": "after a scenario that did not pass, leave its cluster running and wait for `fenceline down`",
+        "help": "after a scenario that did not pass, leave its cluster running and wait for `fenceline cluster down`",
     },
     "rebuild": {"action": "store_true", "help": "build a new cluster for every scenario"},
     "no-snapshots": {

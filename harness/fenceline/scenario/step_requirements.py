@@ -184,7 +184,7 @@ def topology_of(
     if topology.stack.start == "never":
         raise TopologyError(
             f"the topology {name!r} never starts its cluster software (stack.start): nothing "
-            "answers there; it is for `fenceline up`"
+            "answers there; it is for `fenceline cluster up`"
         )
     return topology
 

@@ -9,14 +9,14 @@ import pytest
 
 from tests.fakecluster import ROOT
 
-#: What `fenceline worker -` does, on a host that has no guest image.
+#: What `fenceline fleet worker -` does, on a host that has no guest image.
 _REMOTE_WORKER = f"""\
 #!{sys.executable}
 import sys
 sys.path.insert(0, {str(ROOT)!r})
 from fenceline.chaos.workers.ssh import serve
 from fenceline.chaos.workers.identity import identity
-assert sys.argv[1:] == ["worker", "-"], sys.argv
+assert sys.argv[1:] == ["fleet", "worker", "-"], sys.argv
 serve({{**identity(), **CHANGES}}, sys.stdin, sys.stdout)
 """
 

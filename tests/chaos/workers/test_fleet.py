@@ -34,7 +34,7 @@ from fenceline.chaos.workers import fleet as fleet_module
 from fenceline.chaos.workers.fleet import CLUSTER_RESOURCE, Fleet, identity_mismatch  # noqa: E402
 
 IDENTITY = {"code": "abc", "guest image": "def"}
-#: Does what `fenceline worker` does, but with fake workers that need no cluster.
+#: Does what `fenceline fleet worker` does, but with fake workers that need no cluster.
 _WORKER = f"""
 import asyncio, sys
 sys.path.insert(0, {str(ROOT)!r})
@@ -192,7 +192,7 @@ def test_a_worker_with_different_code_is_refused(scheduler, workers, tmp_path):
 
 def test_an_unreachable_scheduler_is_reported(monkeypatch):
     monkeypatch.setattr(fleet_module, "_SCHEDULER_TIMEOUT_S", 0.5)
-    with pytest.raises(HostError, match=r"the scheduler tcp://127.0.0.1:1 can't be reached.*fenceline scheduler"):
+    with pytest.raises(HostError, match=r"the scheduler tcp://127.0.0.1:1 can't be reached.*fenceline fleet scheduler"):
         Fleet("tcp://127.0.0.1:1", IDENTITY)
 
 
@@ -207,7 +207,7 @@ def test_a_packed_folder_is_restored(tmp_path):
     ("identity", "reason"),
     [
         (IDENTITY, None),
-        (None, "not started by `fenceline worker`"),
+        (None, "not started by `fenceline fleet worker`"),
         ({"code": "abc"}, "its guest image is not known, here it is def"),
         ({"code": "x", "guest image": "def"}, "its code is x, here it is abc"),
     ],

@@ -21,7 +21,7 @@ from fenceline.chaos.workers.remote_scenarios import BATCH_SIZE, files_to_send  
 
 pytestmark = pytest.mark.integration
 
-#: What `fenceline worker` does, on a host that has no guest image.
+#: What `fenceline fleet worker` does, on a host that has no guest image.
 _WORKER = """
 import asyncio, sys
 from distributed import Worker

@@ -24,7 +24,7 @@ pytestmark = pytest.mark.integration
 @pytest.fixture(scope="module")
 def certificates(tmp_path_factory):
     folder = tmp_path_factory.mktemp("tls") / "fleet"
-    assert main(["certificates", str(folder)]) == 0
+    assert main(["fleet", "certificates", str(folder)]) == 0
     return folder
 
 
@@ -41,7 +41,7 @@ def test_keys_are_private_and_never_overwritten(certificates, capsys):
         if b"PRIVATE" in path.read_bytes()
     }
     assert keys == dict.fromkeys(("client.key", "scheduler.key", "worker.key"), 0o600)
-    assert main(["certificates", str(certificates)]) == 2 and "never overwritten" in capsys.readouterr().err
+    assert main(["fleet", "certificates", str(certificates)]) == 2 and "never overwritten" in capsys.readouterr().err
 
 
 @pytest.mark.parametrize(

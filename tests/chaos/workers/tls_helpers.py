@@ -54,9 +54,12 @@ def running(folder, greeting: str, *arguments: object) -> Iterator[tuple[subproc
 @contextlib.contextmanager
 def running_fleet(folder, protocol: str, *options: object) -> Iterator[tuple[str, list[tuple[str, int]]]]:
     """Run a scheduler and a worker; yield the scheduler's address and all addresses that the two listen on."""
-    with running(folder, "scheduler at ", "scheduler", f"{protocol}://127.0.0.1:0", *options) as (scheduler, line):
+    with running(folder, "scheduler at ", "fleet", "scheduler", f"{protocol}://127.0.0.1:0", *options) as (
+        scheduler,
+        line,
+    ):
         address = line.split()[-1]
-        with running(folder, "clusters at a time", "worker", address, *options) as (worker, _):
+        with running(folder, "clusters at a time", "fleet", "worker", address, *options) as (worker, _):
             yield (
                 address,
                 [

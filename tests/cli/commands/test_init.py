@@ -178,9 +178,9 @@ def test_the_commands_of_a_ci_file_are_valid(new_project, service):
     assert {" ".join(arguments) for arguments in fenceline_calls} >= {
         "image build --project",
         "doctor",
-        "trend --markdown",
-        "trend --accept",
-        "trend --fail-on-regression",
+        "runs trend --markdown",
+        "runs trend --accept",
+        "runs trend --fail-on-regression",
         "report --allure allure-results",
     }
     for arguments in fenceline_calls:

@@ -1,4 +1,4 @@
-"""``fenceline judge`` judges saved runs without a cluster."""
+"""``fenceline runs judge`` judges saved runs without a cluster."""
 
 from __future__ import annotations
 
@@ -41,16 +41,16 @@ def silent() -> Log:
 )
 def test_the_exit_status_follows_the_verdict(tmp_path, capsys, log, status, verdict):
     folder = save_run(tmp_path / "run", log())
-    assert main(["judge", str(folder)]) == status
+    assert main(["runs", "judge", str(folder)]) == status
     assert capsys.readouterr().out.startswith(f"verdict {verdict}: ")
-    assert main(["judge", "run", "--runs-dir", str(tmp_path), "--json"]) == status
+    assert main(["runs", "judge", "run", "--runs-dir", str(tmp_path), "--json"]) == status
     assert json.loads(capsys.readouterr().out)["verdict"] == verdict
 
 
 def test_judge_shows_phases_and_check_results_and_does_not_change_the_run(tmp_path, capsys):
     folder = save_run(tmp_path / "run", failing())
     (folder / "verdict.json").write_text('{"verdict": "PASS"}')
-    main(["judge", str(folder)])
+    main(["runs", "judge", str(folder)])
     output = capsys.readouterr()
     for expected in (
         "downtime of web:",
@@ -78,6 +78,6 @@ def test_judge_shows_phases_and_check_results_and_does_not_change_the_run(tmp_pa
 def test_an_invalid_run_folder_is_a_usage_error(tmp_path, capsys, name, text, error):
     folder = save_run(tmp_path / "run", green())
     (folder / name).unlink() if text is None else (folder / name).write_text(text)
-    assert main(["judge", str(folder)]) == 2
+    assert main(["runs", "judge", str(folder)]) == 2
     output = capsys.readouterr().err
     assert error in output and "Traceback" not in output

@@ -1,4 +1,4 @@
-"""``fenceline cache export`` and ``import``, with a small made-up image and kernel."""
+"""``fenceline image export`` and ``import``, with a small made-up image and kernel."""
 
 from __future__ import annotations
 
@@ -45,7 +45,7 @@ def source(tmp_path, monkeypatch):
 @pytest.fixture
 def archive(source, tmp_path):
     path = tmp_path / "new folder" / "cache.zip"
-    assert main(["cache", "export", str(path)]) == 0
+    assert main(["image", "export", str(path)]) == 0
     return path
 
 
@@ -79,14 +79,14 @@ def plant(archive, entry, name, content=b"x"):
 
 def refusal(archive, capsys):
     capsys.readouterr()
-    assert main(["cache", "import", str(archive)]) == 2
+    assert main(["image", "import", str(archive)]) == 2
     return capsys.readouterr().err
 
 
 def test_image_and_kernel_arrive_complete_sparse_and_readable_by_the_sandbox(source, archive, target):
     umask = os.umask(0o077)
     try:
-        assert main(["cache", "import", str(archive)]) == 0
+        assert main(["image", "import", str(archive)]) == 0
     finally:
         os.umask(umask)
     image, kernel = find_image(), kernel_build.find_kernel()
@@ -97,22 +97,22 @@ def test_image_and_kernel_arrive_complete_sparse_and_readable_by_the_sandbox(sou
 
 def test_files_derived_from_the_image_are_not_exported(source, archive):
     (find_image().folder / "rootfs.qemu.ext4").write_text("copy")
-    assert main(["cache", "export", str(archive)]) == 0
+    assert main(["image", "export", str(archive)]) == 0
     assert not [name for name in zipfile.ZipFile(archive).namelist() if "qemu" in name]
 
 
 def test_export_of_an_unbuilt_image_says_how_to_build_it(source, tmp_path, capsys):
-    assert main(["cache", "export", str(tmp_path / "x.zip"), "pgsql-iscsi"]) == 1
+    assert main(["image", "export", str(tmp_path / "x.zip"), "pgsql-iscsi"]) == 1
     assert "fenceline image build pgsql-iscsi" in capsys.readouterr().err
     assert not (tmp_path / "x.zip").exists()
 
 
 def test_a_complete_entry_is_kept_and_a_truncated_one_is_replaced(archive, target, capsys):
-    main(["cache", "import", str(archive)])
+    main(["image", "import", str(archive)])
     kernel_build.find_kernel().binary.write_text("built here")
     os.truncate(find_image().qemu_kernel, 1)
     capsys.readouterr()
-    assert main(["cache", "import", str(archive)]) == 0
+    assert main(["image", "import", str(archive)]) == 0
     assert [line.split(": ")[1] for line in capsys.readouterr().out.splitlines()] == ["added", "already in the cache"]
     assert find_image() is not None and kernel_build.find_kernel().binary.read_text() == "built here"
 
@@ -158,9 +158,9 @@ def test_no_file_is_written_outside_its_entry(archive, target, tmp_path, capsys,
 
 def test_setuid_and_write_permissions_of_others_are_dropped(source, tmp_path, monkeypatch):
     kernel_build.find_kernel().binary.chmod(0o6777)
-    main(["cache", "export", str(tmp_path / "cache.zip")])
+    main(["image", "export", str(tmp_path / "cache.zip")])
     monkeypatch.setenv("FENCELINE_CACHE", str(tmp_path / "target"))
-    main(["cache", "import", str(tmp_path / "cache.zip")])
+    main(["image", "import", str(tmp_path / "cache.zip")])
     assert stat.S_IMODE(kernel_build.find_kernel().binary.stat().st_mode) == 0o755
 
 
@@ -206,4 +206,4 @@ def test_an_entry_larger_than_any_image_is_refused_before_unpacking(archive, tar
 
 def test_a_compression_that_zipfile_cannot_bound_is_refused(archive, target, capsys):
     rewrite(archive, lambda _: None, zipfile.ZIP_BZIP2)
-    assert "cache export" in refusal(archive, capsys)
+    assert "image export" in refusal(archive, capsys)

@@ -76,13 +76,13 @@ def test_the_terminal_leads_with_the_harm_folds_what_passed_and_ends_with_comman
     assert lines[-4:] == [
         "rerun: pytest 'a b.feature::test_x[web-2]' --fenceline-driver=virtual --fenceline-seed=7 "
         "--fenceline-release=bookworm --fenceline-repeat=2",
-        f"replay: fenceline replay {tmp_path} --until {logs.ns(12.1) / 1e9:.3f}s",
+        f"replay: fenceline runs replay {tmp_path} --until {logs.ns(12.1) / 1e9:.3f}s",
         f"logs: fenceline logs {tmp_path} --around 12.1s",
         f"open: fenceline open {tmp_path}",
     ]
 
 
-@pytest.mark.parametrize("origin", ["-p evil a.feature::x", "fenceline up", ""])
+@pytest.mark.parametrize("origin", ["-p evil a.feature::x", "fenceline cluster up", ""])
 def test_only_a_scenario_gets_a_pytest_command(tmp_path, origin):
     assert list(next_commands(saved(tmp_path, double_mount(), origin=origin))) == ["logs", "open"]
 

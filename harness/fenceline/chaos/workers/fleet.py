@@ -1,6 +1,6 @@
 """A fleet runs jobs on many hosts with dask.distributed (the extra ``pytest-fenceline[fleet]``).
 
-Each host runs ``fenceline worker SCHEDULER``, which announces its capacity, its code and its guest image. A worker that
+Each host runs ``fleet worker SCHEDULER``, which announces its capacity, its code and its guest image. A worker that
 differs from the client is refused. If a worker is lost, another one repeats its job.
 
 A job is one episode. The client is the process that runs the campaign, and a session is its random id. In the
@@ -69,8 +69,10 @@ def distributed() -> Any:
 
 def unreachable(scheduler: str, error: BaseException) -> HostError:
     """Return the error for a ``scheduler`` to which no connection could be made."""
-    hint = ", and use certificates from the same `fenceline certificates`" if scheduler.startswith("tls:") else ""
-    return HostError(f"the scheduler {scheduler} can't be reached: {error}; start one with `fenceline scheduler`{hint}")
+    hint = ", and use certificates from the same `fenceline fleet certificates`" if scheduler.startswith("tls:") else ""
+    return HostError(
+        f"the scheduler {scheduler} can't be reached: {error}; start one with `fenceline fleet scheduler`{hint}"
+    )
 
 
 # On a worker's host.
@@ -123,7 +125,7 @@ def _remove_idle_clusters() -> None:
 
 
 def worker_identity() -> dict[str, str] | None:
-    """Return this worker's identity, or None if ``fenceline worker`` did not start this process."""
+    """Return this worker's identity, or None if ``fenceline fleet worker`` did not start this process."""
     return _WORKER.get("identity")
 
 
@@ -131,10 +133,10 @@ def run_episode_job(job: dict[str, Any]) -> dict[str, str]:
     """Run an episode and return the answer that ``fenceline.chaos.workers.answer.receive`` takes.
 
     Raises:
-        RuntimeError: If ``fenceline worker`` did not start this process.
+        RuntimeError: If ``fenceline fleet worker`` did not start this process.
     """
     if "pool" not in _WORKER:
-        raise RuntimeError("this dask worker was not started by `fenceline worker`")
+        raise RuntimeError("this dask worker was not started by `fenceline fleet worker`")
     run_id = secrets.token_hex(4)
     with running_job(), contextlib.ExitStack() as undo:
         folder = run_folder(run_id, open_journal(run_id, undo), undo) / f"{job['number']:05d}"
@@ -331,12 +333,13 @@ class Fleet:
         if self._without_workers_since_s is None:
             self._without_workers_since_s = HOST_CLOCK.now()
             self.log_progress(
-                f"no eligible worker is connected to {self.scheduler}; start one: fenceline worker {self.scheduler}"
+                f"no eligible worker is connected to {self.scheduler}; start one: fenceline fleet worker "
+                f"{self.scheduler}"
             )
         if HOST_CLOCK.now() - self._without_workers_since_s > _NO_WORKER_TIMEOUT_S:
             raise HostError(
                 f"no eligible worker connected to {self.scheduler} within {_NO_WORKER_TIMEOUT_S:g} s; finished "
-                f"episodes are kept; start a worker (fenceline worker {self.scheduler}) and run the command again"
+                f"episodes are kept; start a worker (fenceline fleet worker {self.scheduler}) and run the command again"
             )
 
     def close(self) -> list[WorkerMessage]:
@@ -394,7 +397,7 @@ class Fleet:
 def identity_mismatch(wanted: dict[str, str], actual: dict[str, str] | None) -> str | None:
     """Return why a worker with the identity ``actual`` is refused, or None if it fits ``wanted``."""
     if actual is None:
-        return "it was not started by `fenceline worker`"
+        return "it was not started by `fenceline fleet worker`"
     differences = [
         f"its {name} is {actual.get(name, 'not known')}, here it is {value}"
         for name, value in wanted.items()

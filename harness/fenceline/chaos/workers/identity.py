@@ -35,5 +35,5 @@ def package_warning(wanted: dict[str, str], actual: dict[str, str]) -> str | Non
     more = f" and {count} more" if (count := len(differences) - _MAX_NAMED_PACKAGES) > 0 else ""
     return (
         f"its guest image has other package versions: {', '.join(differences[:_MAX_NAMED_PACKAGES])}{more}. "
-        "Its results may differ: give all hosts one image with `fenceline cache export` and `import`"
+        "Its results may differ: give all hosts one image with `fenceline image export` and `import`"
     )

@@ -1,7 +1,7 @@
 """Runs scenarios on the host of a ``qemu+ssh://HOST/system`` URI, with the Fenceline that is installed there.
 
 The machines' networks and BMCs must be on the same host as the machines, so the whole scenario runs remotely. The
-connection is ``ssh HOST fenceline worker -``. The first line of JSON is the host's identity: which code and guest
+connection is ``ssh HOST fenceline fleet worker -``. The first line of JSON is the host's identity: which code and guest
 image it has. After it, each job and each answer is one line. pytest's output arrives on standard error.
 """
 
@@ -31,7 +31,7 @@ from fenceline.core.terminal import printable
 from fenceline.core.trust import PERMISSIONS
 from fenceline.host.process import signal_child, signal_own_group
 
-#: Given to ``fenceline worker`` in place of a Dask scheduler's address, this makes it read jobs from standard input.
+#: Given to ``fleet worker`` in place of a Dask scheduler's address, this makes it read jobs from standard input.
 STDIN = "-"
 #: How long the host may take to send its identity.
 _CONNECT_TIMEOUT_S = 60.0
@@ -97,7 +97,7 @@ class SshWorker:
             *(["-p", str(parts.port)] if parts.port else []),
             *(["-i", parameters["keyfile"]] if "keyfile" in parameters else []),
             destination,
-            f"{program} worker {STDIN}",
+            f"{program} fleet worker {STDIN}",
         ]
         self._log_progress, self._last_output = log_progress, ""
         self._job: Job | None = None

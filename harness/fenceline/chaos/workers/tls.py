@@ -25,7 +25,7 @@ ROLES: tuple[Role, ...] = ("scheduler", "worker", "client")
 CA_FILE = "ca.pem"
 _DEFAULT_PORT = 8786  # dask's
 _CERTIFICATES_OPTION = "--certificates DIR (pytest: --fenceline-certificates=DIR)"
-_CREATE_COMMAND = "fenceline certificates DIR"
+_CREATE_COMMAND = "fenceline fleet certificates DIR"
 
 
 class FleetSecurityError(FencelineError):

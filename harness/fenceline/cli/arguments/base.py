@@ -55,9 +55,16 @@ class Parser(argparse.ArgumentParser):
             self.error(f"unrecognized arguments: {' '.join(unknown)}{hint}")
         return parsed, unknown
 
+    @property
+    def command_names(self) -> list[str]:
+        """The names of its subcommands."""
+        return [name for action in self._actions if action.nargs == argparse.PARSER for name in action.choices or ()]
+
     def _check_value(self, action, value):
         if action.nargs == argparse.PARSER and value not in action.choices:
-            self.error(f"no command {value!r}{_suggestion(value, action.choices) or f'; see `{self.prog} --help`'}")
+            grouped = [f"`{group.prog} {value}`" for group in action.choices.values() if value in group.command_names]
+            hint = f"; use {' or '.join(grouped)}" if grouped else _suggestion(value, action.choices)
+            self.error(f"no command {value!r}{hint or f'; see `{self.prog} --help`'}")
         if action.choices and value not in action.choices and (hint := _suggestion(str(value), action.choices)):
             raise argparse.ArgumentError(action, f"invalid choice: {value!r}{hint}")
         super()._check_value(action, value)
@@ -67,15 +74,9 @@ class GroupedHelp(argparse.RawDescriptionHelpFormatter):
     """Lists the subcommands under the headings in ``GROUPS``."""
 
     GROUPS: ClassVar[dict[str, str]] = {
-        "set up": "init doctor image kernel cache reap completion",
-        "write scenarios": "steps topology",
-        "test an existing configuration": "lint adopt acceptance provision",
-        "test a running cluster": "attach abort",
-        "examine one run": "open logs judge jepsen replay",
-        "compare runs": "report trend compare",
-        "search for failures": "chaos sweep certificates scheduler worker",
-        "experiment with a cluster": "up status fault ssh console advance note down",
-        "use other tools on a cluster": "exec cp ssh-config inventory",
+        "everyday work": "init doctor steps open logs report chaos reap",
+        "test your own cluster": "provision adopt attach acceptance lint abort",
+        "groups of further commands": "cluster runs topology fleet image kernel",
     }
 
     def _format_action(self, action: argparse.Action) -> str:
@@ -125,6 +126,10 @@ class Commands:
             # Every command takes --no-sandbox and the --allow-* options. `fenceline --help` describes them once.
             trust.add_options(parser.add_argument, help=argparse.SUPPRESS, default=argparse.SUPPRESS)
         return parser
+
+    def group(self, name: str, text: str) -> Commands:
+        """Add the command ``name`` with the one-line help ``text``, and return its subcommands."""
+        return Commands(self.add(name, None, text), f"{name}_command")
 
 
 def seconds(text: str) -> float:

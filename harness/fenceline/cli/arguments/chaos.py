@@ -1,4 +1,4 @@
-"""The options of ``chaos``, ``sweep`` and the commands for a fleet (worker hosts under one scheduler).
+"""The options of ``chaos`` and ``fleet`` (worker hosts under one scheduler).
 
 A schedule is the timed list of faults of one episode. A finding is one cause of failures on one topology. A
 baseline is a file of accepted findings.
@@ -40,15 +40,17 @@ def _add_time_limit(parser: argparse.ArgumentParser) -> None:
     )
 
 
-def add_sweep(commands: Commands) -> None:
+def _add_sweep(commands: Commands) -> None:
     sweep = commands.add(
         "sweep",
         lazy("sweep", "sweep"),
         "inject a second fault after each event of a run, in virtual time",
         "Runs the schedule once. Then runs it again for each event between two moments, with the second fault\n"
-        "just after that event. Each failing run leaves a found-N.feature, and a run folder for `fenceline replay`.\n"
+        "just after that event. Each failing run leaves a found-N.feature, and a run folder for "
+        "`fenceline runs replay`.\n"
         "To resume an interrupted sweep, give the same --output.\n"
-        "example: fenceline sweep cut.yaml --fault power-off node=each --from 'fencing starts' --max-runs 20 -j 2\n"
+        "example: fenceline chaos sweep cut.yaml --fault power-off node=each --from 'fencing starts' "
+        "--max-runs 20 -j 2\n"
         "exit status: 0 all invariants held; 1 one was violated; 2 it could not run; 3 inconclusive.",
         is_check=True,
     )
@@ -59,7 +61,7 @@ def add_sweep(commands: Commands) -> None:
         nargs="+",
         required=True,
         metavar=("NAME", "KEY=VALUE"),
-        help="the second fault; `node=each` means each member in turn (see `fenceline fault list`)",
+        help="the second fault; `node=each` means each member in turn (see `fenceline cluster fault list`)",
     )
     sweep.add_argument(
         "--from",
@@ -89,10 +91,8 @@ def add_sweep(commands: Commands) -> None:
 
 
 def add_chaos(commands: Commands) -> None:
-    chaos = Commands(
-        commands.add("chaos", None, "generate sequences of faults from a seed, and run them"), "chaos_command"
-    )
-    for add in (_add_run, _add_replay, _add_shrink, _add_triage, _add_nightly, _add_accept, _add_coverage):
+    chaos = commands.group("chaos", "generate sequences of faults from a seed, and run them")
+    for add in (_add_run, _add_replay, _add_shrink, _add_triage, _add_nightly, _add_accept, _add_sweep, _add_coverage):
         add(chaos)
 
 
@@ -327,12 +327,12 @@ def _add_certificates_option(parser: argparse.ArgumentParser, role: str) -> None
         "--certificates",
         type=Path,
         metavar="DIR",
-        help=f"the folder with ca.pem, {role}.pem and {role}.key from `fenceline certificates`; required for tls://",
+        help=f"the folder with ca.pem, {role}.pem and {role}.key from `fenceline fleet certificates`; required for tls://",
     )
 
 
-def add_fleet(commands: Commands) -> None:
-    """Add the commands that set up a fleet."""
+def add_fleet(parent: Commands) -> None:
+    commands = parent.group("fleet", "share the runs among several hosts")
     certificates = commands.add(
         "certificates",
         lazy("fleet", "certificates"),

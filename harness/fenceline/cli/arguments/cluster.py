@@ -19,7 +19,7 @@ from fenceline.cli.arguments.base import (
 from fenceline.machines.drivers import TIME_SCALE_OPTION
 
 _UP_EPILOG = """\
-The cluster runs in the background until `fenceline down`. Ctrl-C or a failure during the start removes it again.
+The cluster runs in the background until `cluster down`. Ctrl-C or a failure during the start removes it again.
 Its run folder stays, with the event log and the consoles. Repetitive events are thinned out, so the log of an
 idle cluster grows by about 0.1 MB an hour.
 """
@@ -46,9 +46,10 @@ def add_provision(commands: Commands) -> None:
     provision.set_defaults(needs_supported_host=True)
 
 
-def add_cluster(commands: Commands) -> None:
+def add_cluster(parent: Commands) -> None:
     from fenceline.machines import drivers
 
+    commands = parent.group("cluster", "start a cluster, and experiment with it by hand")
     up = commands.add("up", lazy("cluster", "up"), "start a cluster and leave it running", _UP_EPILOG)
     add_topology(up)
     up.add_argument(
@@ -87,11 +88,12 @@ def add_cluster(commands: Commands) -> None:
         "advance",
         lazy("cluster", "advance"),
         "advance the clock of a cluster in virtual time",
-        "Virtual time does not advance between commands.\nexample: fenceline advance 10s",
+        "Virtual time does not advance between commands.\nexample: fenceline cluster advance 10s",
     )
     advance.add_argument("time", metavar="TIME", type=seconds, help="500ms, 10s, 5min")
     add_cluster_option(advance)
-    add_tools(commands)
+    _add_fault(commands)
+    _add_tools(commands)
     console = commands.add("console", lazy("cluster", "console"), "print what a node wrote to its console")
     add_cluster_option(console)
     console.add_argument("node", metavar="NODE", help="a machine of the cluster")
@@ -109,7 +111,7 @@ def add_cluster(commands: Commands) -> None:
     down.add_argument("--all", action="store_true", help="every cluster that is up")
 
 
-def add_tools(commands: Commands) -> None:
+def _add_tools(commands: Commands) -> None:
     run = commands.add(
         "exec",
         lazy("tools", "run_inside"),
@@ -117,7 +119,7 @@ def add_tools(commands: Commands) -> None:
         "Machine names resolve to their management addresses, and ssh and scp need no options. The environment has\n"
         "FENCELINE_NODES, _MACHINES, _CLUSTER, _TOPOLOGY, _RUN, _SSH_CONFIG and _SSH_KEY. Returns the exit status of "
         "COMMAND.\n"
-        "example: fenceline exec -- sh -c 'for n in $FENCELINE_NODES; do ssh $n crm_mon -1; done'",
+        "example: fenceline cluster exec -- sh -c 'for n in $FENCELINE_NODES; do ssh $n crm_mon -1; done'",
     )
     add_cluster_option(run)
     run.add_argument(
@@ -127,7 +129,7 @@ def add_tools(commands: Commands) -> None:
         "cp",
         lazy("tools", "cp"),
         "copy files or folders to or from machines",
-        "example: fenceline cp rs-01:/var/log/pacemaker ./logs",
+        "example: fenceline cluster cp rs-01:/var/log/pacemaker ./logs",
     )
     add_cluster_option(cp)
     cp.add_argument("source", metavar="SOURCE", nargs="+", help="PATH or NODE:PATH")
@@ -136,7 +138,7 @@ def add_tools(commands: Commands) -> None:
         "ssh-config",
         lazy("tools", "ssh_config"),
         "print an OpenSSH configuration for the machines",
-        "example: fenceline ssh-config > config; rsync -e 'ssh -F config' rs-01:/etc/corosync .",
+        "example: fenceline cluster ssh-config > config; rsync -e 'ssh -F config' rs-01:/etc/corosync .",
     )
     _add_cluster_argument(config)
     inventory = commands.add(
@@ -144,7 +146,7 @@ def add_tools(commands: Commands) -> None:
         lazy("tools", "inventory"),
         "print an inventory for Ansible",
         "Its groups are the roles: cluster, storage, ...\n"
-        "example: fenceline inventory > hosts.json; ansible -i hosts.json cluster -m ping",
+        "example: fenceline cluster inventory > hosts.json; ansible -i hosts.json cluster -m ping",
     )
     _add_cluster_argument(inventory)
     note = commands.add(
@@ -159,10 +161,8 @@ def add_tools(commands: Commands) -> None:
     add_cluster_option(note)
 
 
-def add_fault(commands: Commands) -> None:
-    fault = Commands(
-        commands.add("fault", None, "inject faults into a running cluster, and heal them"), "fault_command"
-    )
+def _add_fault(commands: Commands) -> None:
+    fault = commands.group("fault", "inject faults into a running cluster, and heal them")
     listed = fault.add(
         "list", lazy("faults", "list_faults"), "show every fault, its parameters, their units and ranges"
     )
@@ -174,9 +174,9 @@ def add_fault(commands: Commands) -> None:
         "inject",
         lazy("faults", "inject"),
         "inject a fault and wait until it is confirmed",
-        "example: fenceline fault inject network-cut node=rs-01 networks=heartbeat",
+        "example: fenceline cluster fault inject network-cut node=rs-01 networks=heartbeat",
     )
-    inject.add_argument("name", metavar="NAME", help="see `fenceline fault list`")
+    inject.add_argument("name", metavar="NAME", help="see `fenceline cluster fault list`")
     # Otherwise argparse would list it among the missing arguments.
     inject.add_argument("parameters", metavar="KEY=VALUE", nargs="*", help="its parameters").required = False
     inject.add_argument("--json", action="store_true", help="the fault and its evidence as JSON")

@@ -48,7 +48,7 @@ def _add_guest_options(parser: argparse.ArgumentParser) -> None:
 
 
 def add_image(commands: Commands) -> None:
-    image = Commands(commands.add("image", None, "build or find the guest image"), "image_command")
+    image = commands.group("image", "build, find and move the guest images")
     build = image.add(
         "build",
         lazy("host", "image_build"),
@@ -83,6 +83,7 @@ def add_image(commands: Commands) -> None:
         "It is a hash of the recipe and of all that the topologies add. With --project, it is the cache key for CI.",
     )
     _add_image_choice(key)
+    _add_transfer(image)
 
 
 def add_kernel(commands: Commands) -> None:
@@ -114,35 +115,23 @@ def add_kernel(commands: Commands) -> None:
     )
 
 
-def add_cache(commands: Commands) -> None:
-    cache = Commands(commands.add("cache", None, "move built images and the kernel to another host"), "cache_command")
-    export = cache.add(
+def _add_transfer(image: Commands) -> None:
+    export = image.add(
         "export",
-        lazy("host", "cache_export"),
+        lazy("host", "image_export"),
         "write guest images and the virtual driver's kernel to one file",
         "The images must be built. The kernel is included if it is built. The file has a checksum of everything in it.",
     )
     export.add_argument("file", metavar="FILE", help="the zip file to write")
     _add_image_choice(export)
-    cache.add(
+    image.add(
         "import",
-        lazy("host", "cache_import"),
+        lazy("host", "image_import"),
         "add the images and the kernel in an exported file to the cache",
         "Needs no network. Entries that the cache already has are kept. The file holds kernels that run as programs\n"
         "on this host, so import only files that you trust.",
-    ).add_argument("file", metavar="FILE", help="a file from `fenceline cache export`")
+    ).add_argument("file", metavar="FILE", help="a file from `fenceline image export`")
 
 
 def add_reap(commands: Commands) -> None:
     commands.add("reap", lazy("host", "reap"), "remove the machines and networks of runs that were killed")
-
-
-def add_completion(commands: Commands) -> None:
-    completion = commands.add(
-        "completion",
-        lazy("steps", "completion"),
-        "print the script that completes commands and options in your shell",
-        'bash: add `eval "$(fenceline completion bash)"` to ~/.bashrc\n'
-        "zsh: fenceline completion zsh > FOLDER/_fenceline, with a FOLDER from $fpath",
-    )
-    completion.add_argument("shell", choices=("bash", "zsh", "tcsh"))

@@ -40,13 +40,19 @@ def add_viewing(commands: Commands) -> None:
     add_runs_dir(logs)
 
 
-def add_export(commands: Commands) -> None:
+def add_runs(parent: Commands) -> None:
+    runs = parent.group("runs", "judge and replay saved runs, and follow their trend")
+    for add in (_add_judge, _add_replay, _add_trend, _add_jepsen):
+        add(runs)
+
+
+def _add_jepsen(commands: Commands) -> None:
     jepsen = commands.add(
         "jepsen",
         lazy("runs", "jepsen"),
         "print what a database's concurrent clients saw, as a Jepsen history",
         "The output is EDN, with one invocation or completion on each line.\n"
-        "example: fenceline jepsen latest > history.edn",
+        "example: fenceline runs jepsen latest > history.edn",
     )
     add_run_folder(jepsen, is_optional=True)
     jepsen.add_argument("--service", metavar="NAME", help="the database (default: the first with guarantees)")
@@ -65,7 +71,7 @@ def add_steps(commands: Commands) -> None:
     add_json(steps)
 
 
-def add_judge(commands: Commands) -> None:
+def _add_judge(commands: Commands) -> None:
     judge = commands.add(
         "judge",
         lazy("runs", "judge"),
@@ -78,7 +84,7 @@ def add_judge(commands: Commands) -> None:
     add_runs_dir(judge)
 
 
-def add_replay(commands: Commands) -> None:
+def _add_replay(commands: Commands) -> None:
     replay = commands.add(
         "replay",
         lazy("replay", "replay"),
@@ -107,7 +113,7 @@ def add_replay(commands: Commands) -> None:
     add_runs_dir(replay)
 
 
-def add_history(commands: Commands) -> None:
+def add_report(commands: Commands) -> None:
     report = commands.add(
         "report",
         lazy("history", "report"),
@@ -126,6 +132,9 @@ def add_history(commands: Commands) -> None:
         ),
     )
     add_runs_dir(report)
+
+
+def _add_trend(commands: Commands) -> None:
     trend = commands.add(
         "trend",
         lazy("history", "trend"),
@@ -141,24 +150,10 @@ def add_history(commands: Commands) -> None:
     )
     trend.add_argument("--accept", action="store_true", help="make the flagged downtimes the new baseline")
     add_runs_dir(trend)
-    compare = commands.add(
-        "compare",
-        lazy("history", "compare"),
-        "check whether failover became slower between two sets of runs",
-        "BEFORE and AFTER are history files or folders of runs. Slower means all of: a rank test with p < 0.05,\n"
-        "a Cliff's delta of 0.33 or more, and a difference above the error bound. Only runs from the same host are\n"
-        "compared, and from each set only those with its newest package versions.\n"
-        "exit status: 0 not slower; 1 slower; 2 unreadable input; 3 too few comparable runs.",
-        is_check=True,
-    )
-    compare.add_argument("before", metavar="BEFORE")
-    compare.add_argument("after", metavar="AFTER")
-    compare.add_argument("--any-host", action="store_true", help="compare runs of different hosts, too")
-    add_json(compare)
 
 
 def add_topology(commands: Commands) -> None:
-    topology = Commands(commands.add("topology", None, "list and check topology files"), "topology_command")
+    topology = commands.group("topology", "list and check topology files")
     check = topology.add("check", lazy("runs", "topology_check"), "validate topology files, and report all errors")
     check.add_argument("file", metavar="FILE", nargs="+", help="a YAML file, or the name of a topology")
     add_json(check)

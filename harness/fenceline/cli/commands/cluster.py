@@ -66,7 +66,7 @@ def up(args: argparse.Namespace) -> int:
     if same_name:
         raise control.ControlError(
             f"a cluster {name!r} is up already: give this one another name (--name), or take "
-            f"that one down: fenceline down {name}"
+            f"that one down: fenceline cluster down {name}"
         )
     try:
         folder = Run.new_folder(runs_dir(args.runs_dir), f"up {name}")
@@ -86,13 +86,14 @@ def up(args: argparse.Namespace) -> int:
         )
     )
     if info.has_own_time:
-        print("virtual time advances only during a command: `fenceline advance 10s` lets 10 s pass")
+        print("virtual time advances only during a command: `fenceline cluster advance 10s` lets 10 s pass")
     option = "" if len(control.running_clusters()) == 1 else f" --cluster {name}"
     first = topology.cluster_nodes[0]
     print(
-        f"next:\n  fenceline status{option.replace(' --cluster', '')}\n  fenceline ssh{option} {first}\n"
-        f"  fenceline fault list\n  fenceline fault inject{option} power-off node={first}\n"
-        f"  fenceline fault heal{option}\n  fenceline down{option.replace(' --cluster', '')}"
+        f"next:\n  fenceline cluster status{option.replace(' --cluster', '')}\n  fenceline cluster "
+        f"ssh{option} {first}\n"
+        f"  fenceline cluster fault list\n  fenceline cluster fault inject{option} power-off node={first}\n"
+        f"  fenceline cluster fault heal{option}\n  fenceline cluster down{option.replace(' --cluster', '')}"
     )
     return 0
 
@@ -162,7 +163,7 @@ def down(args: argparse.Namespace) -> int:
 
 def _down(info: control.ClusterInfo) -> int:
     if not info.ready:
-        # It has no socket yet. On SIGTERM it cleans up and informs the waiting `fenceline up`.
+        # It has no socket yet. On SIGTERM it cleans up and informs the waiting `fenceline cluster up`.
         control.stop_starting_cluster(info)
         print(f"{info.name} was still coming up: stopped (run folder: {info.run})")
         return 0
@@ -171,7 +172,7 @@ def _down(info: control.ClusterInfo) -> int:
     judgement = result["judgement"]
     print(f"{info.name} has been taken down")
     print(judgement_text(judgement) if judgement else f"no verdict: see {info.run}/supervisor.log")
-    print(f"run folder: {info.run}; judge it again: fenceline judge {info.run}")
+    print(f"run folder: {info.run}; judge it again: fenceline runs judge {info.run}")
     for problem in result["problems"]:
         log_progress(f"not removed: {problem}; try `fenceline reap`")
     return 1 if result["problems"] else 0

@@ -72,7 +72,7 @@ def fault_class(name: str) -> type:
     from fenceline.faults import FAULTS
 
     if name not in FAULTS:
-        raise FaultError(f"{FAULTS.unknown_message(name)} (see `fenceline fault list`)")
+        raise FaultError(f"{FAULTS.unknown_message(name)} (see `fenceline cluster fault list`)")
     return FAULTS[name]
 
 
@@ -89,7 +89,7 @@ def list_faults(args: argparse.Namespace) -> int:
 
     chosen = [name for name in FAULTS if args.word in name]
     if not chosen:
-        raise FaultError(f"no fault has {args.word!r} in its name; `fenceline fault list` shows them all")
+        raise FaultError(f"no fault has {args.word!r} in its name; `fenceline cluster fault list` shows them all")
     if args.json:
         print_json([_as_json(FAULTS[name]) for name in chosen])
     else:

@@ -1,4 +1,4 @@
-"""The commands ``report``, ``trend`` and ``compare``, which analyse many runs."""
+"""The commands ``report`` and ``runs trend``, which analyse many runs."""
 
 from __future__ import annotations
 
@@ -9,7 +9,6 @@ from pathlib import Path
 from typing import TYPE_CHECKING
 
 from fenceline.cli.commands.cluster import log_progress, runs_dir
-from fenceline.cli.commands.formatting import print_json
 from fenceline.core.build import build_facts
 from fenceline.core.errors import FencelineError
 from fenceline.core.paths import confined, write_output
@@ -21,7 +20,7 @@ if TYPE_CHECKING:
 
 
 class NoHistoryError(FencelineError):
-    """There are no usable runs to report or compare."""
+    """There are no usable runs to report."""
 
 
 def _no_runs(base: Path) -> NoHistoryError:
@@ -98,40 +97,3 @@ def _current_overview(db: sqlite3.Connection) -> Overview:
     if build["build_number"] and not (runs := up_to_build(runs, build["build"])):
         raise NoHistoryError(f"build {build['build_number']} has no finished runs: see the output of pytest")
     return overview(runs)
-
-
-def compare(args: argparse.Namespace) -> int:
-    """Compare two sets of runs. Return 1 if failover became slower, and 3 if there is too little data."""
-    from fenceline.report import history
-    from fenceline.report.compare import compare as compare_figures
-    from fenceline.report.compare import comparison_text
-
-    sides = []
-    for source in (args.before, args.after):
-        try:
-            sides.append(history.load(source))
-        except (OSError, ValueError) as error:
-            raise NoHistoryError(f"{source}: {getattr(error, 'strerror', None) or error}") from error
-    before, after = sides
-    comparisons = [
-        comparison
-        for comparison in compare_figures(before, after, any_host=args.any_host)
-        if any(stats and stats.maximum for stats in (comparison.before, comparison.after))
-    ]
-    if not comparisons:
-        log_progress(
-            "the two have no scenario in common that had a failover"
-            + ("" if args.any_host else " on the same host; across hosts: --any-host")
-        )
-        return 3
-    if args.json:
-        print_json(comparisons)
-    else:
-        print(comparison_text(comparisons))
-    slower = [comparison for comparison in comparisons if comparison.outcome == "slower"]
-    if slower:
-        log_progress(f"slower: {', '.join(comparison.series.scenario for comparison in slower)}")
-    elif all(comparison.outcome == "too few" for comparison in comparisons):
-        log_progress("too few runs to compare: each side needs at least 4 with a failover time (pytest --repeat)")
-        return 3
-    return int(bool(slower))

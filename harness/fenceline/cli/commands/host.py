@@ -180,7 +180,7 @@ def kernel_key(args: argparse.Namespace) -> int:
     return 0
 
 
-def cache_export(args: argparse.Namespace) -> int:
+def image_export(args: argparse.Namespace) -> int:
     """Write guest images and the virtual driver's kernel to an archive."""
     from fenceline.machines.image.archive import export_cache
     from fenceline.machines.image.guest_image import find_image
@@ -203,7 +203,7 @@ def cache_export(args: argparse.Namespace) -> int:
     return 0
 
 
-def cache_import(args: argparse.Namespace) -> int:
+def image_import(args: argparse.Namespace) -> int:
     """Add the contents of an archive to the cache."""
     from fenceline.machines.image.archive import import_cache
 

@@ -1,4 +1,4 @@
-"""The commands ``steps`` and ``completion``, which help with writing scenarios and command lines."""
+"""The command ``steps``, which helps with writing scenarios."""
 
 from __future__ import annotations
 
@@ -31,14 +31,4 @@ def steps(args: argparse.Namespace) -> int:
         print_json([{"keyword": keyword, "text": text} for keyword, text in chosen])
     else:
         print("\n".join(f"{keyword:<5} {text}" for keyword, text in chosen))
-    return 0
-
-
-def completion(args: argparse.Namespace) -> int:
-    """Print the script that completes ``fenceline``'s commands and options in ``args.shell``."""
-    import shtab
-
-    from fenceline.cli import make_parser
-
-    print(shtab.complete(make_parser(), args.shell))
     return 0

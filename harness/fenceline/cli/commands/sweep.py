@@ -61,7 +61,7 @@ def sweep(args: argparse.Namespace) -> int:
             generator_for=None,
             reap=reap_dead,
             log_progress=log_progress,
-            origin="fenceline sweep",
+            origin="fenceline chaos sweep",
         )
 
     log_progress(f"{folder}: to resume, give this folder to --output")

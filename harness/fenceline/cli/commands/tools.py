@@ -37,12 +37,13 @@ def reachable_cluster(name: str | None, node: str | None = None) -> tuple[contro
     """
     info = control.find(name, node)
     if not info.ready:
-        raise ClusterError(f"{info.name} is still coming up; wait for `fenceline up`")
+        raise ClusterError(f"{info.name} is still coming up; wait for `fenceline cluster up`")
     if not os.access(info.folder, os.X_OK):
-        raise HostError(f"{info.folder} belongs to another user: run this as the user who ran `fenceline up`")
+        raise HostError(f"{info.folder} belongs to another user: run this as the user who ran `fenceline cluster up`")
     if not (Path(info.folder) / ENTER).exists():
         raise ClusterError(
-            f"{info.name} has no network on this host, because it uses the driver {info.driver}; `fenceline ssh NODE "
+            f"{info.name} has no network on this host, because it uses the driver {info.driver}; "
+            "`fenceline cluster ssh NODE "
             "COMMAND` works with every driver"
         )
     for program, package in (("ip", "iproute2"), ("ssh", "openssh-client")):

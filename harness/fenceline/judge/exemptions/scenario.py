@@ -21,7 +21,7 @@ EXPECTED_OUTAGE = Exemption(
 MANUAL_CHANGES = Exemption(
     "manual changes",
     "Invariants about the cluster's decisions, such as placement and takeover, are not checked while a person changes "
-    "a cluster of `fenceline up`, or a step runs a command. Safety invariants still are.",
+    "a cluster of `fenceline cluster up`, or a step runs a command. Safety invariants still are.",
     "The log marks the period as one of manual changes.",
 )
 

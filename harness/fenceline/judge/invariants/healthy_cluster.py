@@ -27,7 +27,7 @@ from fenceline.model.verdict import CheckResult, Harm
     violated_when=(
         "Before the first fault, a node was fenced, even while the cluster was forming. Or, between the cluster "
         "being ready and the first fault, a node rebooted or shut down by itself, or a service moved. Manual changes "
-        "to a cluster of `fenceline up` are logged as the fault `by-hand`."
+        "to a cluster of `fenceline cluster up` are logged as the fault `by-hand`."
     ),
 )
 def healthy_cluster_fences_nobody(history: History) -> CheckResult:

@@ -126,7 +126,7 @@ PROGRAM_CHECKS = (
     program_check("ip", "iproute2", "creates the fabric", RUN),
     program_check("nft", "nftables", "drops packets between the machines", RUN),
     program_check("ipmitool", "ipmitool", "confirms faults of the fencing devices", RUN),
-    program_check("ssh", "openssh-client", "for `fenceline ssh`", RUN),
+    program_check("ssh", "openssh-client", "for `fenceline cluster ssh`", RUN),
     program_check("mmdebstrap", "mmdebstrap", "builds the guest image", BUILD),
     program_check("mkfs.ext4", "e2fsprogs", "builds the guest image", BUILD),
     program_check("patchelf", "patchelf", "builds the guest image", BUILD),

@@ -124,7 +124,7 @@ def import_cache(archive: Path, progress: Callable[[str], None]) -> dict[str, bo
         zipped = zipfile.ZipFile(archive)
     except (OSError, zipfile.BadZipFile) as error:
         reason = error.strerror if isinstance(error, OSError) else "not a zip file, or cut short"
-        raise ArchiveError(f"{archive}: {reason}; name a file from `fenceline cache export`") from error
+        raise ArchiveError(f"{archive}: {reason}; name a file from `fenceline image export`") from error
     try:
         with zipped:
             manifest = _read_manifest(archive, zipped)
@@ -144,7 +144,7 @@ def _read_manifest(archive: Path, zipped: zipfile.ZipFile) -> Manifest:
         with _open_member(zipped, MANIFEST) as file:
             manifest = Manifest.model_validate_json(file.read(_MAX_MANIFEST_BYTES))
     except (zipfile.BadZipFile, ValidationError) as error:
-        raise ArchiveError(f"{archive} has no valid {MANIFEST}; name a file from `fenceline cache export`") from error
+        raise ArchiveError(f"{archive} has no valid {MANIFEST}; name a file from `fenceline image export`") from error
     if manifest.recipes != _recipes():
         raise ArchiveError(
             f"{archive} is from a version of Fenceline with another guest image or kernel; "

@@ -256,7 +256,7 @@ def _install(source: Deb, log: Path, progress: Callable[[str], None], start_s: f
     folder = _store() / f"{source.version}-{key}"
     shutil.rmtree(folder, ignore_errors=True)
     folder.mkdir()
-    # Keep the symbols for gdb (`fenceline replay`).
+    # Keep the symbols for gdb (`fenceline runs replay`).
     run_logged(
         ["strip", "--strip-debug", "-o", str(folder / "linux"), str(tree / "linux")], log, "stripping the kernel"
     )

@@ -47,7 +47,7 @@ def next_commands(run: RunRecord) -> dict[str, str]:
         commands["rerun"] = ["pytest", facts["origin"], *pytest_options(facts, run.history.topology.guest.release)]
         commands["rerun"] += [f"--fenceline-set={setting}" for setting in facts.get("variation", ())]
     if "trace_hash" in facts and not facts.get("reused"):  # only a run in virtual time has the hash of its trace
-        commands["replay"] = ["fenceline", "replay", folder, "--until", f"{at_ns / 1e9:.3f}s"]
+        commands["replay"] = ["fenceline", "runs", "replay", folder, "--until", f"{at_ns / 1e9:.3f}s"]
     commands["logs"] = ["fenceline", "logs", folder, "--around", f"{run.seconds(at_ns):.1f}s"]
     commands["open"] = ["fenceline", "open", folder]
     return {purpose: shlex.join(command) for purpose, command in commands.items()}

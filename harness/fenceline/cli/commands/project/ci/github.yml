@@ -91,13 +91,13 @@ jobs:
         run: fenceline chaos nightly nightly.yaml --baseline baseline.yaml --alluredir allure-results --seed "$GITHUB_RUN_NUMBER"
       - name: Accept the regressions
         if: inputs.accept_regressions && !cancelled()
-        run: fenceline trend --accept
+        run: fenceline runs trend --accept
       - name: Write the job summary
         if: always()
-        run: fenceline trend --markdown >> "$GITHUB_STEP_SUMMARY"
+        run: fenceline runs trend --markdown >> "$GITHUB_STEP_SUMMARY"
       - name: Fail if a failover became slower
         if: env.NIGHTLY == 'true'  # a single run is too noisy
-        run: fenceline trend --fail-on-regression
+        run: fenceline runs trend --fail-on-regression
       - name: Write the Allure report and the trend of failover times
         if: always()
         run: fenceline report --allure allure-results

@@ -40,7 +40,7 @@ workflow:
     - fenceline image prune
     - fenceline doctor
   after_script:
-    - .venv/bin/fenceline trend --markdown > reports/summary.md
+    - .venv/bin/fenceline runs trend --markdown > reports/summary.md
     - .venv/bin/fenceline report --allure allure-results
   artifacts:
     when: always
@@ -59,7 +59,7 @@ features:
     - pytest --fenceline-driver=uml --junitxml=junit.xml --alluredir=allure-results
     - &accept-regressions |
       if [ "$ACCEPT_REGRESSIONS" = true ]; then
-        fenceline trend --accept
+        fenceline runs trend --accept
       fi
 
 # Create a nightly schedule under Build > Pipeline schedules > New schedule. "New pipeline" runs all jobs now.
@@ -71,7 +71,7 @@ nightly:
   script:
     - pytest --fenceline-driver=uml --fenceline-all --fenceline-repeat=12 --fenceline-time-budget=2h --fenceline-seed="$CI_PIPELINE_IID" --junitxml=junit.xml --alluredir=allure-results
     - *accept-regressions
-    - fenceline trend --fail-on-regression
+    - fenceline runs trend --fail-on-regression
 
 chaos:
   extends: .fenceline
