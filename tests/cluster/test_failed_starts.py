@@ -53,7 +53,6 @@ def test_only_a_start_that_will_not_recover_has_failed(topology, lines, is_faile
     assert (failed_start(topology, operations(lines), False) is not None) is is_failed
 
 
-@pytest.mark.xfail(strict=True, reason="the wait ends although Pacemaker tries again, up to migration-threshold")
 def test_a_start_failure_that_is_not_fatal_is_not_final():
     stack = {"resource_defaults": {}, "start_failure_is_fatal": False}
     topology = load_with_overrides("orders-drbd", (), {"stack": stack}, "")

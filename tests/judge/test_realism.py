@@ -148,14 +148,15 @@ def test_the_hardware_is_a_server_unless_the_topology_says_otherwise(settings, b
     assert conditions_text(judged(green(cluster))).startswith(text)
 
 
-@pytest.mark.xfail(strict=True, reason="a stall that the simulation has charged for a burst counts against the cluster")
-def test_a_stall_during_a_burst_does_not_fail_a_step():
+@pytest.mark.parametrize(("burst_s", "node", "verdict"), [(10, A, "UNKNOWN"), (5, A, "FAIL"), (10, B, "FAIL")])
+def test_only_a_stall_that_begins_with_a_burst_does_not_fail_a_step(burst_s, node, verdict):
     """While a membership forms, Corosync can spin on a guest's only CPU. A server's application would not feel it."""
-    log = Log().baseline().ready(2).good(0.1, 10, A).add(10, "machine", A, "burst").bad(10, 13).good(13, 20, A).end(20)
+    log = Log().baseline().ready(2).good(0.1, 10, A).add(burst_s, "machine", node, "burst")
+    log.bad(10, 13).good(13, 20, A).end(20)
     window = dict.fromkeys(("since_ns", "earliest_ns", "acted_ns", "begun_ns"), ns(9))
     step = {"id": 1, "text": "", "predicate": "stays", "mode": "always", "seconds": 3, "since": "the cut"}
     expectation = Expectation(t_ns=ns(12), arguments={"service": "web", "node": A}, **step, **window)
-    assert decide(History(log.events, log.topology), expectation).verdict is Verdict.UNKNOWN
+    assert decide(History(log.events, log.topology), expectation).verdict == verdict
 
 
 def test_light_computing_over_minutes_hides_no_timeout():
@@ -265,7 +266,6 @@ def test_a_load_does_not_hide_an_application_that_computes():
     assert step_verdict(log, "uninterrupted", 15) is Verdict.UNKNOWN
 
 
-@pytest.mark.xfail(strict=True, reason="only the stack's timeouts are compared with the computing")
 def test_computing_may_hide_the_start_timeout_of_a_unit():
     raw = topology().model_dump(mode="json", exclude_unset=True)
     files = {"/etc/systemd/system/app.service": "[Service]\nType=notify\nTimeoutStartSec=3\n"}

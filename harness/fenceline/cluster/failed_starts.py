@@ -88,12 +88,12 @@ def _attempts(events: Iterable[Event]) -> dict[str, dict[str, _Attempts]]:
     return by_resource
 
 
-def _candidates(topology: Topology, resource: str) -> tuple[tuple[str, ...], int]:
+def _candidates(topology: Topology, resource: str) -> tuple[tuple[str, ...], float]:
     """Return the nodes that may run ``resource``, and how many starts must fail on each before it is given up."""
     stack = topology.stack
     for name, service in topology.services.items():
         if any(stack.resource_of(topology, name, member) == resource for member in service.group):
-            return topology.preferred_nodes(name), 2 if stack.clears_failures(topology, name) else 1
+            return topology.preferred_nodes(name), stack.start_attempts(topology, name)
     is_retried = not stack.runs_own_configuration and any(
         stack.clears_failures(topology, name) for name in topology.services
     )

@@ -68,7 +68,7 @@ class GuestLogs:
 
         If the folder cannot be written, only a progress message is shown, so that the run still gets its verdict.
         """
-        if self._cluster.topology.attached:  # its log files have passwords, which the streamed lines leave out
+        if not self._cluster.topology.is_disposable:  # its log files have passwords, which streamed lines leave out
             return
         try:
             self._collect(folder)

@@ -106,7 +106,7 @@ def _continuations(history: History, record: FaultRecord, node: str, whole: Span
         if not (cuts and up and _is_effect_of(history, record, cuts[0]) and cuts[-1].t_ns < up.t_ns):
             continue
         # The cut of an attached node consists of rules, which go with its power.
-        if not (history.topology.attached and history.of(PoweredOff, node, whole)):
+        if history.topology.has_fabric or not history.of(PoweredOff, node, whole):
             yield up, f"the cable of {node} in {network} was plugged in", 0
 
 
@@ -123,7 +123,7 @@ def _first_membership(history: History, node: str, active: Span) -> View | None:
 def _was_restarted_by_cluster(history: History, node: str, span: Span) -> bool:
     """Return whether a fence device, a watchdog or the node itself may have caused a boot of ``node`` in ``span``."""
     boots = history.boots(node, span)
-    if not boots or history.topology.attached:  # the log does not show what real fence devices do
+    if not boots or not history.topology.has_virtual_hardware:  # the log does not show what real fence devices do
         return bool(boots)
     # A BMC may be wired to another node.
     lead = Span(boots[0].t_ns - to_ns(history.topology.timing.boot_s) - _DEVICE_NS, boots[0].t_ns)

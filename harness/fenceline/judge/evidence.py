@@ -6,6 +6,7 @@ A gap in it gives BROKEN (the harness failed), INVALID (a precondition did not h
 
 from __future__ import annotations
 
+import re
 from collections.abc import Callable, Iterable
 from itertools import chain, pairwise
 
@@ -38,7 +39,7 @@ from fenceline.model.event import (
     is_self_shutdown,
 )
 from fenceline.model.probes import describe_probe
-from fenceline.model.topology import Service
+from fenceline.model.topology import Service, Topology
 from fenceline.model.verdict import CheckResult, Verdict
 
 #: A pause of the client's probes up to this length is always tolerated.
@@ -240,8 +241,9 @@ def _widened(intervals: Iterable[Interval]) -> IntervalSet:
 def _judge_computing(history: History, tally: Tally) -> None:
     """Report computing that virtual time left out, if an operation could have timed out or a budget passed in it."""
     topology, advice = history.topology, "use a driver in real time"
+    timeout_s = min([topology.stack.shortest_timeout_s(topology), *_unit_timeouts_s(topology)])
     for each in computations(history):
-        if each.seconds > topology.stack.shortest_timeout_s(topology) / 2:
+        if each.seconds > timeout_s / 2:
             reason = (
                 f"{each.node} computed for {each.seconds:.1f} s that the simulation left out, until "
                 f"{history.at(each.span.end_ns)}, so a timeout may have been missed: {advice}"
@@ -252,6 +254,12 @@ def _judge_computing(history: History, tally: Tally) -> None:
         if stall_s > service.failover_budget:
             reason = f"{name} may have stalled for {stall_s:.1f} s of computing that the simulation left out: {advice}"
             tally.add(Verdict.UNKNOWN, history.end_ns, reason, service=name)
+
+
+def _unit_timeouts_s(topology: Topology) -> list[float]:
+    """Return the timeouts under a minute in the systemd units that ``topology`` supplies (systemd.service(5))."""
+    values = re.findall(r"Timeout(?:Start|Stop)?Sec ?= ?(\d{1,2}(?:\.\d+)?)s?(?![\w. ])", topology.model_dump_json())
+    return [seconds for seconds in map(float, values) if seconds]  # zero means none
 
 
 def _unobserved_s(history: History, gap: Span, covers: Callable[[Thinned], bool]) -> float:

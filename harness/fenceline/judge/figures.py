@@ -91,10 +91,10 @@ def run_figures(history: History) -> dict[str, Any]:
 def conditions(history: History) -> tuple[str, ...]:
     """Return a text for the hardware, the clock, the probe of each service, and where to read what else differs."""
     topology = history.topology
-    hardware = "hardware: " + ("your own" if topology.attached else topology.hardware_text)
+    hardware = "hardware: " + (topology.hardware_text if topology.has_virtual_hardware else "your own")
     clocks = [f"clock: {ready.clock}{time_scale_text(ready.time_scale)}" for ready in history.of(Ready) if ready.clock]
     probes = (f"probe of {name}: {describe_probe(topology, name) or 'none'}" for name in topology.services)
-    differences = [] if topology.attached else [DIFFERENCES]
+    differences = [DIFFERENCES] if topology.has_virtual_hardware else []
     return hardware, *clocks[:1], *probes, *differences
 
 

@@ -247,7 +247,7 @@ def _requested_fencings(history: History) -> Iterator[PendingItem]:
 def _open_operations(history: History) -> Iterator[PendingItem]:
     """Yield the operations that have not ended, or that another may follow. A failed stop may get a node fenced."""
     is_any_up = any(all(each.end_ns for each in incidents(history, name)) for name in history.topology.services)
-    if history.topology.attached and not is_any_up:  # somebody's real service must not stay down for that long
+    if not (history.topology.is_disposable or is_any_up):  # somebody's real service must not stay down for that long
         return
     operations = (event for event in history.decisions if event.kind.startswith("operation.") and event.on)
     for last in {(event.on, event.resource): event for event in operations}.values():

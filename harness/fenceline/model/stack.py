@@ -351,6 +351,11 @@ class StackModel(Strict):
         """Return whether a node on which ``service`` failed becomes eligible again without a manual cleanup."""
         return False
 
+    def start_attempts(self, topology: TopologyView, service: str) -> float:
+        """Return how many starts of ``service`` must fail on a node before no later one can be expected to succeed."""
+        # If failures expire, the first start may have come before the storage was ready.
+        return 2 if self.clears_failures(topology, service) else 1
+
     @property
     def displaces_services(self) -> bool:
         """Whether the loss of a node may move services on other nodes, to free capacity for the lost node's

@@ -228,6 +228,21 @@ class TopologyFields(Strict):
     form_deadline: Duration = Field(120.0, description="time within which the cluster must be healthy and answer")
 
     @property
+    def has_fabric(self) -> bool:
+        """Whether Fenceline has built the networks. If not, a network fault consists of rules inside the nodes."""
+        return not self.attached
+
+    @property
+    def has_virtual_hardware(self) -> bool:
+        """Whether Fenceline runs the machines and their fence devices, and so sees and times their power."""
+        return not self.attached
+
+    @property
+    def is_disposable(self) -> bool:
+        """Whether nobody depends on the cluster, so that it may stay down or changed, and its files may be copied."""
+        return not self.attached
+
+    @property
     def timing(self) -> Hardware:
         """The profile ``hardware``, with the settings that the topology states in place of its own."""
         profile, cut_s = HARDWARE[self.hardware], self.fencing.cut_time

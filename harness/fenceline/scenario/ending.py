@@ -121,7 +121,7 @@ def settle(
         pending = [item for item in pending if len(deadlines[item.description]) <= _MAX_EXTENSIONS]
         is_expected = any(each.outage or each.invariant == "failover budget" for each in declared)
         # Somebody's real service must not stay down for the sake of a figure.
-        if not (only_effects or is_expected or topology.attached):
+        if topology.is_disposable and not (only_effects or is_expected):
             watched_ns = round((start_s + _MAX_WATCH_S) * SECOND)
             items = (replace(item, due_ns=min(item.due_ns, watched_ns)) for item in recoveries_in_progress(history))
             pending = pending or [item for item in items if item.due_ns > log.clock.now_ns()]
@@ -236,7 +236,7 @@ def heal_and_recover(cluster: Cluster) -> bool:
         Whether the cluster is healthy. The log records faults that could not be healed, and remaining problems.
     """
     is_over = Flag(cluster.clock)
-    if cluster.topology.timing.boot_s and not cluster.topology.attached:
+    if cluster.topology.timing.boot_s and cluster.topology.has_virtual_hardware:
         cluster.clock.thread(lambda: _skip_boot_delays(cluster, is_over), "quick-boots")
     try:
         return _heal_and_wait(cluster)
@@ -268,9 +268,13 @@ def _heal_and_wait(cluster: Cluster) -> bool:
     topology = cluster.topology
     boot_s = topology.timing.boot_s + topology.boot_deadline
     # A real server may take ten minutes to boot, which is too long to wait without need.
-    within = topology.form_deadline + (0 if topology.attached else boot_s)
+    within = topology.form_deadline + (boot_s if topology.has_virtual_hardware else 0)
     recovery.wait(within)
-    if recovery.problems and topology.attached and _was_any_node_down(log.events(), round(start_s * SECOND)):
+    if (
+        recovery.problems
+        and not topology.has_virtual_hardware
+        and _was_any_node_down(log.events(), round(start_s * SECOND))
+    ):
         within += boot_s
         recovery.wait(boot_s)
     if recovery.problems and (resync_s := sum(kind.resync_s(cluster) for kind in storage_kinds_in(topology))):

@@ -54,7 +54,8 @@ def correct_misspelled_node(
         ):
             child.attributes["uname"] = intended
     cib.__dict__.pop("nodes", None)  # Clear the cached property.
-    for node in (node for block in (corosync.all("nodelist") if corosync else ()) for node in block.all("node")):
+    nodelists = corosync.all("nodelist") if corosync else []
+    for node in (node for block in nodelists for node in block.all("node")):
         for directive in node.body or ():
             if directive.name.rstrip(":") in ("name", "ring0_addr") and directive.value == misspelled:
                 directive.words = (directive.name, intended)

@@ -99,7 +99,7 @@ class Hang(MachineFault):
         """Return the seconds after which the watchdog resets the node, or 0 if it has no working watchdog."""
         topology = cluster.topology
         has_watchdog = SBD in topology.fencing.devices and self.node in topology.cluster_nodes
-        watchdog_faults = cluster.faults.active_by_name("fence-watchdog-dead") if cluster.faults else ()
+        watchdog_faults = cluster.faults.active_by_name("fence-watchdog-dead")
         if not has_watchdog or any(self.node in active.fault.targets for active in watchdog_faults):
             return 0.0
         return topology.fencing.required_sbd.watchdog_timeout

@@ -259,7 +259,7 @@ class FileExhaustion(GuestFault):
         limit, saved = "/proc/sys/fs/file-max", "/run/fenceline-files"
         restore = f"[ ! -e {saved} ] || [ $(cat {limit}) != 1 ] || cat {saved} > {limit}"  # only while it is ours
         # A real node's limit may change before the next run.
-        return f"{restore} && rm -f {saved}" if cluster.topology.attached else restore
+        return restore if cluster.topology.is_disposable else f"{restore} && rm -f {saved}"
 
     def _confirm_undone(self, cluster: ClusterHandle) -> dict[str, Any]:
         result = cluster.session(self.node).run(self._PROBE, within=20, check=False)

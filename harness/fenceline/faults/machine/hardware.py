@@ -62,9 +62,7 @@ class CpuSlow(MachineFault):
         Do not wait for a node that is too slow to finish the measurement, because that would extend the fault by
         minutes.
         """
-        faulty_nodes = {
-            node for active in (cluster.faults.active if cluster.faults else ()) for node in active.fault.targets
-        }
+        faulty_nodes = {node for active in cluster.faults.active for node in active.fault.targets}
         other_nodes = [name for name in cluster.topology.nodes if name != self.node]
         reference = min(other_nodes, key=lambda name: name in faulty_nodes)
         # The topology may make machines permanently slower. That factor is taken out of the measurement.

@@ -59,7 +59,7 @@ class DropsPackets(HasEffect):
         return topology.cluster_nodes
 
     def claims(self, topology: Topology) -> frozenset[Claim]:
-        if topology.attached:
+        if not topology.has_fabric:
             return frozenset(guest_claim(f"the rules {self._table}", node) for node in self._holders(topology))
         return frozenset({Claim(f"the rules {self._table}")})
 

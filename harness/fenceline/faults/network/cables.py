@@ -69,7 +69,7 @@ class NetworkCut(DropsPackets, OnNode):
 
     def claims(self, topology: Topology) -> frozenset[Claim]:
         cables = [CableOf(self.node, network) for network in self.networks]
-        if topology.attached:  # only the first cut could mute the interface, so there is no second one
+        if not topology.has_fabric:  # only the first cut could mute the interface, so there is no second one
             return frozenset(Claim(str(cable), self.node) for cable in cables)
         return frozenset(Claim(cable, shared=True) for cable in cables)
 

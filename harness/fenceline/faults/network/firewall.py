@@ -38,13 +38,11 @@ class _FirewallFault(DropsPackets, OnNode):
         return frozenset({guest_claim(f"the rules {self._table}", self.node)})
 
     def healed_inside(self, topology: Topology) -> tuple[str, ...]:
-        return () if topology.attached else self.targets
+        return self.targets if topology.has_fabric else ()
 
     def incompatibility(self, topology: Topology) -> str | None:
         ipv6 = [name for name in getattr(self, "networks", topology.networks) if topology.networks[name].subnet6]
-        return (
-            f"its rules are for IPv4, and the network {ipv6[0]!r} has IPv6" if ipv6 and not topology.attached else None
-        )
+        return f"its rules are for IPv4, and the network {ipv6[0]!r} has IPv6" if ipv6 and topology.has_fabric else None
 
 
 def peers_in(topology: Topology, network: str, node: str, peers: Sequence[str]) -> list[str]:

@@ -42,7 +42,7 @@ class NodeTraffic(OnNode):
     def claims(self, topology: Topology) -> frozenset[Claim]:
         # An interface and its switch port can each have only one root discipline.
         return frozenset(
-            {Claim(f"the queue of {self.node} in {self.network}", self.node if topology.attached else None)}
+            {Claim(f"the queue of {self.node} in {self.network}", None if topology.has_fabric else self.node)}
         )
 
     def _check_connected(self, cluster: ClusterHandle) -> None:

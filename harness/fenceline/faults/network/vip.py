@@ -165,12 +165,12 @@ class VipRemoved(OneShot, OnNode):
         topology = cluster.topology
         vip = topology.services[self.service].required_vip.address
         command: str | list[str] = f'set -- $(ip -o addr show to {vip}); [ $# -gt 3 ] && ip addr del "$4" dev "$2"'
-        if not topology.attached:  # we chose the prefix and the interface
+        if topology.has_fabric:  # we chose the prefix and the interface
             interface = device(topology, self.node, topology.networks_with("service")[0])
             command = ["ip", "addr", "del", vip_with_prefix(topology, vip), "dev", interface]
         if not cluster.session(self.node).run(command, within=20, check=False).ok:
             raise FaultError(
-                f"{self.node} does not have {vip if topology.attached else vip_with_prefix(topology, vip)}"
+                f"{self.node} does not have {vip_with_prefix(topology, vip) if topology.has_fabric else vip}"
             )
 
     def confirm(self, cluster: ClusterHandle, since_ns: int) -> dict[str, Any]:

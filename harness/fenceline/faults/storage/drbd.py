@@ -205,7 +205,7 @@ class _ReplicaFault(OnNode):
 
         def has_synced() -> bool:
             # A fault that keeps a member down may be healed only after this one. Healing is tried again then.
-            for active in cluster.faults.active if cluster.faults else ():
+            for active in cluster.faults.active:
                 down = active.fault.impact(cluster.topology).unavailable
                 for node in sorted(down.intersection(cluster.topology.cluster_nodes)):
                     if not cluster.is_running(node):

@@ -25,6 +25,7 @@ from fenceline.judge.timeline.requests import DIRECT, LONG_GAP_NS, ROUTED, SLOW_
 from fenceline.judge.timeline.resources import describe_resource, resource_keys, serves_clients, vip_key
 from fenceline.model.event import (
     Address,
+    Burst,
     Expectation,
     FaultBegin,
     FaultHealed,
@@ -358,8 +359,11 @@ def stays(history: History, window: Expectation, service: str, node: str) -> Obs
     what, span = f"{service} on {node}", Span(since_ns, window.t_ns)
     problems = list(_takeovers(history, service, node, Span(since_ns, _failback_end_ns(history, window, service))))
     problems += [(off.t_ns, f"{node} went off") for off in history.of(PoweredOff, node, span)]
-    is_down = any(window.t_ns in history.span_of(outage).widened(-1) for outage in _outages(history, service))
-    if is_down or not is_answering(history, window, service, node):
+    outages = (history.span_of(outage) for outage in _outages(history, service))
+    down = first(outage for outage in outages if window.t_ns in outage.widened(-1))
+    if down and not problems and history.of(Burst, node, Span(down.start_ns, down.start_ns).widened(SECOND, SECOND)):
+        return Observation(what, doubt=f"it was down, but a program had just taken the only simulated CPU of {node}")
+    if down or not is_answering(history, window, service, node):
         problems.append((window.t_ns, f"{service} was not answered by {node}"))
     return Observation(what, *min(problems)) if problems else Observation(what)
 

@@ -85,7 +85,7 @@ def _fencings(history: History, window: Expectation, node: str | None) -> Iterat
 
     for event in history.events_of("power.off", "scsi.key", "fenced", "bmc.done"):
         target = _target(event)
-        if isinstance(event, ConsideredFenced) and history.topology.attached:
+        if isinstance(event, ConsideredFenced) and not history.topology.has_virtual_hardware:
             # The node may be back before its power cut is known.
             is_fenced = bool(history.of(PoweredOff, target, Span(window.since_ns, window.t_ns)))
         elif isinstance(event, ConsideredFenced):

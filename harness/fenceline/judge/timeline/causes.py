@@ -266,13 +266,15 @@ class Causes:
     def splits(self) -> list[Split]:
         """All splits in order. A new split begins when a link is cut again, or another fault that cuts links begins."""
         topology, cuts, splits = self._history.topology, self._cuts(), []
+        if not cuts:
+            return []
         # The sides change whenever another node leaves, is lost or returns.
         spans = [Span(cause.span.start_ns, cause.record.span.end_ns) for cause in self.faults]
         spans += [span for node_spans in self.downtime.values() for span in node_spans]
         changes = {FOREVER, *cuts, *(ns for span in spans for ns in (span.start_ns, span.end_ns))}
         departures = ((node, cause.record.span) for cause in self.faults for node in cause.impact.left)
         changes |= {view.t_ns for node, span in departures for view in self._history.of(View, node, span)}
-        for start_ns, end_ns in pairwise(sorted(changes) if cuts else ()):
+        for start_ns, end_ns in pairwise(sorted(changes)):
             active = [cause for cause in self.active_at(start_ns) if cause.record.span.holds_at(start_ns)]
             cutting = [cause for cause in active if cause.impact.dead_links]
             if not cutting:

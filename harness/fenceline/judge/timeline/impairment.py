@@ -112,7 +112,7 @@ def _overdue_members(history: History, records: Collection[FaultRecord]) -> Iter
             node, span
         )
         has_started = any(view.members for view in history.of(View, node, span))
-        if node in topology.cluster_nodes and not topology.attached and is_only_booted and not has_started:
+        if node in topology.cluster_nodes and topology.has_virtual_hardware and is_only_booted and not has_started:
             yield View(t_ns=span.end_ns, node=node, quorate=True, members=frozenset())
 
 

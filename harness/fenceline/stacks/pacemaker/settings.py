@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import math
 from collections.abc import Collection, Mapping
 from pathlib import Path
 from typing import Any, ClassVar, Literal, Self, cast
@@ -274,6 +275,10 @@ class PacemakerSettings(StackModel):
             or settings.recovery == "relocate"
             or any("failure-timeout" in meta for meta in meta_sets)
         )
+
+    def start_attempts(self, topology: TopologyView, service: str) -> float:
+        usual = super().start_attempts(topology, service)
+        return usual if self.start_failure_is_fatal else max(usual, self.migration_threshold or math.inf)
 
     @property
     def displaces_services(self) -> bool:

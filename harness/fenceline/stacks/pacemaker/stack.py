@@ -243,7 +243,7 @@ class PacemakerStack(SessionStack):
 
     def fencing_problems(self, state: ClusterState) -> list[str]:
         """Check the settings, and run the monitor of each started device. See ``Stack``."""
-        if self.topology.attached or not self.topology.fencing.devices:
+        if not (self.topology.has_virtual_hardware and self.topology.fencing.devices):
             return []
         # A watchdog is no resource, and the user's own configuration may never have had a device.
         needs_device = self.topology.fencing.needs_network and not self.topology.stack.runs_own_configuration

@@ -71,9 +71,10 @@ def check_link_network(config: SourceConfig, _budget: float) -> Iterator[Diagnos
     if config.corosync is None:
         return
     nodes = nodes_of(config.corosync)
+    if len(nodes) < 2:
+        return
     links = {
-        name: [network_of(ring_addresses(node).get(name, "")) for node in nodes]
-        for name in (ring_addresses(nodes[0]) if len(nodes) > 1 else ())
+        name: [network_of(ring_addresses(node).get(name, "")) for node in nodes] for name in ring_addresses(nodes[0])
     }
     uniform_links = {name for name, networks in links.items() if None not in networks and len(set(networks)) == 1}
     if not uniform_links:
