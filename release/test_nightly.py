@@ -48,6 +48,10 @@ CASES = {
         "pgsql-paf",
         "{fault: network-cut, with: {node: the node that serves now, networks: [service]}, at: 2s}",
     ),
+    "a router learns of a standby that took over without networks": (
+        "web-upgrade",
+        "{fault: network-cut, with: {node: rs-02, networks: [heartbeat, service]}, at: 2s}",
+    ),
     "a remote node keeps the service when its connection moves": (
         "web-remote",
         "{fault: hang, with: {node: node1}, at: 2s, for: 10s}",
@@ -69,15 +73,6 @@ def test_a_remote_node_that_returns_takes_nothing_from_a_new_member(tmp_path):
         replay(tmp_path, "web-remote", actions, "virtual-machine")
     (verdict,) = tmp_path.rglob("verdict.json")
     assert "unwanted-failback" not in verdict.read_text()
-
-
-@pytest.mark.xfail(
-    strict=True,
-    raises=subprocess.CalledProcessError,
-    reason="a standby that has lost all its networks wins the fence race, and takes a service that nobody can reach",
-)
-def test_a_standby_without_networks_does_not_take_over(tmp_path):
-    replay(tmp_path, "web-upgrade", "{fault: network-cut, with: {node: rs-02, networks: [heartbeat, service]}, at: 2s}")
 
 
 def replay(tmp_path, topology: str, actions: str, hardware: str = "server") -> None:

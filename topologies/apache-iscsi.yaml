@@ -48,7 +48,8 @@ services:
     group:
       - {kind: filesystem, lun: www, mountpoint: /srv/www, monitor_depth: 20}
       # Without nic, a stop leaves the address on an interface that is down.
-      - {kind: vip, address: 192.168.91.244, extra: {parameters: {nic: eth1}}}
+      # Without arp_count_refresh, routers never learn of a node that won a fence race while its cables were cut.
+      - {kind: vip, address: 192.168.91.244, extra: {parameters: {nic: eth1, arp_count_refresh: 1}}}
       # If Apache hangs, the monitor and most of the stop's timeout pass before the agent kills it.
       - {kind: resource, daemon: apache, extra: {operations: {monitor: {timeout: 10s}, stop: {timeout: 20s}}}}
     domain: {nodes: [web-01, web-02], ordered: true, failback: false}

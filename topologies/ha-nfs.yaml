@@ -55,7 +55,8 @@ services:
       - {kind: daemon, name: nfs-server, monitor: 5s, grace: 45s}
       - {kind: export}
       # Without nic, a stop leaves the address on an interface that is down.
-      - {kind: vip, address: 192.168.72.244, extra: {parameters: {nic: eth1}}}
+      # Without arp_count_refresh, routers never learn of a node that won a fence race while its cables were cut.
+      - {kind: vip, address: 192.168.72.244, extra: {parameters: {nic: eth1, arp_count_refresh: 1}}}
     client: {node: app-01, timeo: 1s}
     domain: {nodes: [nfs-01, nfs-02], ordered: true, failback: false}
     failover_budget: 45s

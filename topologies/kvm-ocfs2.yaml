@@ -63,7 +63,8 @@ services:
   guest-1:
     group:
       # Without nic, a stop leaves the address on an interface that is down.
-      - {kind: vip, address: 192.168.86.201, extra: {parameters: {nic: eth1}}}
+      # Without arp_count_refresh, routers never learn of a node that won a fence race while its cables were cut.
+      - {kind: vip, address: 192.168.86.201, extra: {parameters: {nic: eth1, arp_count_refresh: 1}}}
       - {kind: daemon, name: ledger, agent: "ocf:fenceline:container", document_root: /srv/images/guest-1, port: 8081}
     domain: {nodes: [host-01, host-02], failback: true}
     after: [images]
@@ -71,7 +72,7 @@ services:
     failover_budget: 45s
   guest-2:
     group:
-      - {kind: vip, address: 192.168.86.202, extra: {parameters: {nic: eth1}}}
+      - {kind: vip, address: 192.168.86.202, extra: {parameters: {nic: eth1, arp_count_refresh: 1}}}
       - {kind: daemon, name: ledger, agent: "ocf:fenceline:container", document_root: /srv/images/guest-2, port: 8082}
     domain: {nodes: [host-02, host-01], failback: true}
     after: [images]

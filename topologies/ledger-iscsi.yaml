@@ -48,7 +48,8 @@ services:
     group:
       - {kind: filesystem, lun: data, mountpoint: /srv/ledger, monitor_depth: 20}
       # Without nic, a stop leaves the address on an interface that is down.
-      - {kind: vip, address: 192.168.97.244, extra: {parameters: {nic: eth1}}}
+      # Without arp_count_refresh, routers never learn of a node that won a fence race while its cables were cut.
+      - {kind: vip, address: 192.168.97.244, extra: {parameters: {nic: eth1, arp_count_refresh: 1}}}
       # Without the deep monitor, a ledger that hangs counts as healthy.
       - {kind: daemon, name: ledger, agent: "ocf:fenceline:ledger", deep_monitor: 5s}
     domain: {nodes: [rs-01, rs-02], ordered: true, failback: false}

@@ -48,7 +48,8 @@ services:
     group:
       - {kind: filesystem, drbd: r, mountpoint: /data, monitor_depth: 20}
       # Without nic, a stop leaves the address on an interface that is down.
-      - {kind: vip, address: 192.168.62.150, extra: {parameters: {nic: eth1}}}
+      # Without arp_count_refresh, routers never learn of a node that won a fence race while its cables were cut.
+      - {kind: vip, address: 192.168.62.150, extra: {parameters: {nic: eth1, arp_count_refresh: 1}}}
       # The plain monitor sees only that the process exists. The agent kills a hung server 5 s before the stop times out.
       - {kind: daemon, name: mariadb, deep_monitor: 10s, extra: {operations: {stop: {timeout: 20s}}}}
     domain: {nodes: [node1, node2], ordered: true, failback: false}

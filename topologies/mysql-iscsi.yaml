@@ -47,7 +47,8 @@ services:
   mysql:
     group:
       # Without nic, a stop leaves the address on an interface that is down.
-      - {kind: vip, address: 192.168.61.150, extra: {parameters: {nic: eth1}}}
+      # Without arp_count_refresh, routers never learn of a node that won a fence race while its cables were cut.
+      - {kind: vip, address: 192.168.61.150, extra: {parameters: {nic: eth1, arp_count_refresh: 1}}}
       - {kind: filesystem, lun: data, mountpoint: /data, monitor_depth: 20}
       # The plain monitor sees only that the process exists. The agent kills a hung server 5 s before the stop times out.
       - {kind: daemon, name: mariadb, deep_monitor: 7s, extra: {operations: {stop: {timeout: 15s}}}}

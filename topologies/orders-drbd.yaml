@@ -49,7 +49,7 @@ services:
     failover_budget: 45s
     group:
       - {kind: filesystem, drbd: r0, mountpoint: /srv/orders, monitor_depth: 20}
-      - {kind: vip, address: 192.168.76.244, extra: {parameters: {nic: eth1}}}
+      - {kind: vip, address: 192.168.76.244, extra: {parameters: {nic: eth1, arp_count_refresh: 1}}}
       - kind: resource
         agent: systemd:orders
         port: 8080

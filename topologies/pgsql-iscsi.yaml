@@ -48,7 +48,8 @@ services:
     group:
       - {kind: filesystem, lun: data, mountpoint: /srv/pgsql, monitor_depth: 20}
       # Without nic, a stop leaves the address on an interface that is down.
-      - {kind: vip, address: 192.168.92.150, extra: {parameters: {nic: eth1}}}
+      # Without arp_count_refresh, routers never learn of a node that won a fence race while its cables were cut.
+      - {kind: vip, address: 192.168.92.150, extra: {parameters: {nic: eth1, arp_count_refresh: 1}}}
       # The first start on a new disk creates the tables.
       # The agent never kills a PostgreSQL that hangs, so the monitor and the stop time out before its node is fenced.
       - {kind: resource, daemon: postgresql, extra: {operations: {monitor: {timeout: 10s}, stop: {timeout: 15s}}}}

@@ -54,7 +54,8 @@ services:
     group:
       - {kind: filesystem, lun: www, mountpoint: /srv/www, monitor_depth: 20}
       # Without nic, a stop leaves the address on an interface that is down.
-      - {kind: vip, address: 192.168.94.244, extra: {parameters: {nic: eth1}}}
+      # Without arp_count_refresh, routers never learn of a node that won a fence race while its cables were cut.
+      - {kind: vip, address: 192.168.94.244, extra: {parameters: {nic: eth1, arp_count_refresh: 1}}}
       - {kind: resource, daemon: podman}
     domain: {nodes: [host-01, host-02], ordered: true, failback: false}
     failover_budget: 40s

@@ -9,3 +9,5 @@ unflushed-writes:
   - {stack.persistence: always}
 unannounced:
   purpose: Gratuitous ARP tells the neighbours that the address has moved.
+announced-without-link:
+  purpose: An announcement that is repeated reaches the neighbours once the link is back.

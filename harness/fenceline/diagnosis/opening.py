@@ -146,7 +146,7 @@ def _unannounced(failure: Failure, stack: Diagnosis) -> Iterator[Cause]:
     networks = failure.history.topology.networks_with("service")
     if node and any(failure.history.cable_cuts(node, network).holds_at(taken_ns) for network in networks):
         text = f"{node} took the address while its cable was cut, so neighbours kept the old owner's MAC address"
-        yield Cause("announced-without-link", text, "how often the address is announced again")
+        yield Cause("announced-without-link", text, stack.announcement_settings())
     elif node != failure.old_owner and failure.history.has("wire.watch"):
         fate = "its announcements did not reach the router" if sent else "did not announce it"
         text = f"{node} took the address, but {fate}, so neighbours kept the old owner's MAC address"

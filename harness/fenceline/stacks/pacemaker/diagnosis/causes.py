@@ -381,4 +381,4 @@ class PacemakerDiagnosis(Diagnosis):
 
     def announcement_settings(self) -> str:
         vip = self._service.resource_for("address")
-        return quoted(self._cib.parameters(vip), r"^\w*arp", vip)
+        return quoted(self._cib.parameters(vip), r"^\w*arp", vip) or f"`arp_count_refresh` of {vip}, which is not set"
