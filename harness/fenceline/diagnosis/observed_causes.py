@@ -5,9 +5,10 @@ from __future__ import annotations
 import re
 from collections.abc import Iterator
 
+from fenceline.core.clock import SECOND
 from fenceline.diagnosis.base import Cause, Diagnosis, Wait
 from fenceline.judge.timeline.history import first, times_of
-from fenceline.judge.timeline.intervals import Span
+from fenceline.judge.timeline.intervals import Ended, Span
 from fenceline.judge.timeline.node_states import OFF
 from fenceline.judge.timeline.resources import resource_keys
 from fenceline.model.event import Request, events_of
@@ -41,6 +42,11 @@ class ObservedCauses(Diagnosis):
                 said = failure.complaint(Span(failure.span.start_ns, span.end_ns), node, failure.service_terms)
                 text = f"{node} had the address, but {state}{said or '; the reason was not found in its logs'}"
                 yield Wait(span, Cause("requests-failed", text))
+        for key in (key for key in keys if key[0] == "address"):
+            for last in sorted(self.history.held(key), key=lambda held: held.span.end_ns)[-1:]:
+                if last.ended is Ended.RELEASED and abs(last.span.end_ns - failure.outage.start_ns) < SECOND:
+                    text = f"no node had {key[1]}, which had vanished from {last.node}"
+                    yield Wait(Span(last.span.end_ns), Cause("address-vanished", text))
 
     def _error(self, span: Span) -> str:
         requests = events_of(Request, self.history.events_of("reply", "append"))

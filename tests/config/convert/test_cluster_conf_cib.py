@@ -92,7 +92,6 @@ def _with_domain(domain: str, services: str = '<service name="s" domain="d"><ip 
     )
 
 
-@pytest.mark.xfail(strict=True, reason="the name of a failover domain must match in case")
 def test_domain_matches_short_node_names_and_ignores_case():
     topology, _ = _with_domain(
         '<failoverdomain name="D" restricted="1"><failoverdomainnode name="b"/>'

@@ -91,7 +91,6 @@ stopped-third-node:
   names: ["node3"]
 outdated-replica:
   names: ["replication link"]
-  xfail: "the opening names DRBD's constraint, but not that it protects against stale data"
 no-backup-running:
   names: ["no backup was running"]
   omits: ["advert"]
@@ -134,7 +133,6 @@ redis-conf-not-writable:
   xfail: "the cause describes the first, healthy failover"
 secondary-address-lost:
   names: ["192.168.71.201"]
-  xfail: "the loss of an address on a director that stays MASTER has no cause"
 address-before-export:
   names: ["had the address while nfs-export was not running", "the order of the group"]
   omits: ["grace"]

@@ -239,7 +239,7 @@ class CibTranslation:
     def _add_locations(self, group_id: str, domain: Element) -> None:
         entries = {entry.get("name"): entry for entry in domain.all("failoverdomainnode")}
         for node in self._members:
-            entry = entries.get(node)
+            entry = entries.get(node) or entries.get(node.partition(".")[0])
             if entry is not None:
                 # Even the last member ranks before the nodes outside the domain, whose score is 0.
                 score = str(max(1, 1000 - 10 * domain_priority(entry)) if is_flag_set(domain, "ordered") else 1000)

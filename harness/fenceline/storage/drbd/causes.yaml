@@ -10,8 +10,9 @@ drbd-stale-promoted: &fencing
 drbd-split-brain:
   <<: *fencing
   is_symptom: true
-drbd-constraint-stayed:
+drbd-constraint-stayed: &constraint
   purpose: The constraint keeps a replica that has missed writes from being promoted.
+drbd-peer-outdated: *constraint
 drbd-asynchronous:
   purpose: An asynchronous protocol makes writes faster.
   try:

@@ -43,6 +43,19 @@ class DrbdDiagnosis(Diagnosis):
                 True,
             )
         yield from self._stale_constraints()
+        yield from self._outdated_peer()
+
+    def _outdated_peer(self) -> Iterator[Wait]:
+        """Yield the time for which the primary was off after it had outdated its peer (status 4 of the handler)."""
+        owner = self.failure.old_owner or ""
+        for off in self.history.off(owner):
+            handlers = self._events(DrbdHandler, owner, Span(self.history.ready_ns, off.span.start_ns))
+            for event in (event for event in handlers[-1:] if (event.helper, event.status) == ("fence-peer", 4)):
+                since = Span(event.t_ns, off.span.start_ns)
+                if not any(each.connection == "Connected" for each in self._events(DrbdConnection, owner, since)):
+                    text = f"only {owner} had current data, because the replication link had failed before it went off"
+                    cause = Cause("drbd-peer-outdated", text, self._settings("fencing"))
+                    yield Wait(off.span, cause, is_obstacle=True)
 
     def _stale_constraints(self) -> Iterator[Wait]:
         """Yield the time after a failed attempt to lift the ban of a replica, if it was never promoted afterwards."""
