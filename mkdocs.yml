@@ -17,28 +17,32 @@ validation:
 nav:
   - Home: index.md
   - Tutorial: tutorial.md
-  - How-to guides:
-      - how-to/examine-a-run.md
-      - how-to/troubleshooting.md
-      - how-to/downtime.md
-      - how-to/python.md
-      - how-to/own-application.md
-      - how-to/lint.md
+  - Bring your cluster:
+      - how-to/provision.md
       - how-to/adopt.md
       - how-to/attach.md
-      - how-to/provision.md
+      - how-to/lint.md
+      - how-to/own-application.md
+      - how-to/own-image.md
+  - Write tests:
+      - how-to/python.md
+      - how-to/downtime.md
       - how-to/postgresql-replication.md
       - how-to/postgresql-nfs.md
-      - how-to/chaos.md
-      - how-to/replay.md
-      - how-to/ci.md
-      - how-to/allure.md
-      - how-to/kvm.md
-      - how-to/container.md
-      - how-to/fleet.md
-      - how-to/own-image.md
-      - how-to/other-tools.md
       - how-to/extend.md
+  - Understand a failure:
+      - how-to/examine-a-run.md
+      - how-to/troubleshooting.md
+      - how-to/replay.md
+      - how-to/other-tools.md
+  - Run it every day:
+      - how-to/ci.md
+      - how-to/chaos.md
+      - how-to/allure.md
+  - Choose a host:
+      - how-to/container.md
+      - how-to/kvm.md
+      - how-to/fleet.md
   - Reference:
       - reference/commands.md
       - reference/api.md
@@ -71,4 +75,3 @@ nav:
       - explanation/virtual-time.md
       - explanation/security.md
       - explanation/architecture.md
-      - explanation/decisions.md

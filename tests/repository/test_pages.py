@@ -30,7 +30,6 @@ DOCS = ROOT / "docs"
 TUTORIAL = (DOCS / "tutorial.md").read_text()
 EXTEND = (DOCS / "how-to" / "extend.md").read_text()
 INSTALLS = ("python3 -m venv ", ". .venv/bin/activate", "pip install ")
-IN_PROCESS = ("up", "status", "fault", "console", "down")
 #: Output that the tutorial shows, in order. These commands may fail.
 EXPECTED_OUTPUT = [
     ("fenceline doctor", "drivers that work: "),
@@ -134,10 +133,10 @@ def test_the_tutorial_works_from_start_to_finish(tmp_path, shell, monkeypatch, c
             monkeypatch.chdir(words[1])
         elif line == "fenceline image build":
             assert make_parser().parse_args(words[1:]).run
-        elif words[0] == "fenceline" and words[1] in IN_PROCESS:
-            if words[2:3] == ["inject"]:  # the fake cluster supports only its own fault
-                make_fault(words[3], **dict(argument.split("=") for argument in words[4:]))
-                words[3] = "itch"
+        elif words[:2] == ["fenceline", "cluster"]:
+            if words[3:4] == ["inject"]:  # the fake cluster supports only its own fault
+                make_fault(words[4], **dict(argument.split("=") for argument in words[5:]))
+                words[4] = "itch"
             assert main(words[1:]) == 0, (line, capfd.readouterr())
         else:
             fakes = "-p fakes_for_pages --fenceline-driver=uml" + ("" if line == "pytest" else " --collect-only")
