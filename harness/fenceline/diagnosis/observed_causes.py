@@ -17,6 +17,8 @@ from fenceline.model.event import Request, events_of
 UNFLUSHED = (
     r"innodb.flush.log.at.trx.commit ?= ?[02]|(?:synchronous_commit|fsync)[ =:']+off|nobarrier|barrier=0|async|sync=0"
 )
+#: Those with which it is not even in the kernel's cache.
+_UNWRITTEN = r"innodb.flush.log.at.trx.commit ?= ?0|synchronous_commit[ =:']+off"
 
 
 class ObservedCauses(Diagnosis):
@@ -63,6 +65,10 @@ class ObservedCauses(Diagnosis):
         stop = first(off for off in stops if off.span.start_ns in failure.span)
         if stop and (setting := failure.settings.get("", UNFLUSHED, stop.node)):
             yield unflushed(stop.node, str(setting))
+        ports = [key for key in resource_keys(self.topology.services[failure.service]) if key[0] == "listen"]
+        for held in (held for held in self.history.held_any(ports) if held.span.end_ns in failure.span):
+            if setting := failure.settings.get("", _UNWRITTEN, held.node):
+                yield unflushed(held.node, str(setting), "its process ended")
 
     def why_not_recovered(self) -> Iterator[Cause]:
         failure, units = self.failure, self.topology.stack.units(self.topology)
@@ -85,8 +91,8 @@ class ObservedCauses(Diagnosis):
         return not lines or any(line.source in program for line in lines for program in programs)
 
 
-def unflushed(node: str, setting: str) -> Cause:
+def unflushed(node: str, setting: str, ending: str = "lost power") -> Cause:
     """Return the cause of a data loss on ``node``, which had a ``setting`` that matches ``UNFLUSHED``."""
     return Cause(
-        "unflushed-writes", f"{node} acknowledged writes before they were on its disk, and then lost power", setting
+        "unflushed-writes", f"{node} acknowledged writes before they were on its disk, and then {ending}", setting
     )

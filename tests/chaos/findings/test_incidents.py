@@ -170,3 +170,9 @@ def test_a_real_run_has_its_cause_and_a_change_to_try(tmp_path, name, cause, set
 def test_a_needless_fencing_explains_the_outage_that_seems_to_begin_before_it(tmp_path):
     (finding,) = findings_of(causes.load("strobing-clock", tmp_path))
     assert finding.key == "self-fencing after clock-strobe node=active"
+
+
+@pytest.mark.integration
+def test_lost_writes_are_put_down_to_the_fault_that_came_after_them(tmp_path):
+    (finding,) = findings_of(causes.load("killed-before-flush", tmp_path))
+    assert (finding.cause, finding.faults) == ("unflushed-writes", ("service-kill node=active service=mysql",))

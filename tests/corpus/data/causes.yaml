@@ -191,3 +191,5 @@ sbd-cannot-start:
 announced-on-cut-cable:
   names: ["cut"]
   omits: ["did not announce"]
+killed-before-flush:
+  names: ["its process ended", "innodb_flush_log_at_trx_commit=0"]

@@ -95,18 +95,23 @@ def _finding(run: RunRecord, incident: list[_Violated], worst_first: list[CheckR
 
 def _origin_ns(violated: _Violated) -> int:
     """Return a time by which a needless fencing or move sorts before the outage that it caused."""
+    return violated.problem.start_ns - (_harm(violated) is Harm.INTERRUPTION) * _OUTAGE_LEAD_NS
+
+
+def _harm(violated: _Violated) -> Harm | None:
     check = violated.result.check
-    is_interruption = check in INVARIANTS and INVARIANTS[check].harm is Harm.INTERRUPTION
-    return violated.problem.start_ns - is_interruption * _OUTAGE_LEAD_NS
+    return INVARIANTS[check].harm if check in INVARIANTS else None
 
 
 def _suspects(run: RunRecord, violated: _Violated) -> list[FaultRecord]:
     """Return the faults that were active or just healed during a violation, or else all earlier ones.
 
-    A violation of safety is complete when it begins. Any other may be prolonged by a later fault.
+    A violation of safety is complete when it begins, unless it is a loss of writes: those came before their fault. Any
+    other may be prolonged by a later fault.
     """
     problem = violated.problem
-    until_ns = problem.start_ns if violated.violation.is_safety else problem.end_ns
+    is_complete = violated.violation.is_safety and _harm(violated) is not Harm.DATA_LOSS
+    until_ns = problem.start_ns if is_complete else problem.end_ns
     # A fault that was refused was never injected. A command that the cluster ignored was.
     earlier = [
         record
