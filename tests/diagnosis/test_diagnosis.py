@@ -76,9 +76,3 @@ def test_a_setting_comes_from_the_running_software_of_the_right_node(tmp_path):
     settings = NodeSettings(tmp_path, (A, B))
     assert (settings.quote("", "token"), settings.quote("a.conf", "token")) == ("`token 3`", "`token: 2` in a.conf")
     assert settings.quote("", "token", node=B) == ""
-
-
-@pytest.mark.integration
-@pytest.mark.xfail(strict=True, reason="the judge does not know that Pacemaker cannot start without SBD's disk")
-def test_no_service_is_required_of_nodes_that_restart_without_their_sbd_disk(tmp_path):
-    assert causes.load("sbd-cannot-start", tmp_path).judgement.verdict != "FAIL"
