@@ -108,6 +108,10 @@ class Trials:
             raise OutOfTime
         return [self._outcomes[text] for text in texts]
 
+    def finished(self, schedules: Iterable[Schedule]) -> list[tuple[Schedule, Outcome]]:
+        """Return those ``schedules`` that have been run, with their outcomes. This asks for no run."""
+        return [(each, outcome) for each in schedules if (outcome := self._outcomes.get(dump_schedule(each)))]
+
     def repeated(self, schedule: Schedule, seeds: int) -> list[Outcome]:
         """Return the ``outcomes`` of ``schedule`` with its own seed and further ones, ``seeds`` in all."""
         return self.outcomes([seeded(schedule, number) for number in range(seeds)])

@@ -197,6 +197,8 @@ def test_a_finding_fails_every_night_until_the_printed_command_accepts_it(option
     assert nightly("2") == 0
     monkeypatch.setattr("fenceline.cli.commands.baseline.today", lambda: date(2030, 6, 16))
     assert nightly("2") == 1 and "(expired after 2030-06-15)" in capsys.readouterr().out
+    monkeypatch.setattr("fenceline.cli.commands.nightly.topology_key", lambda _: "edited")
+    assert nightly("2") == 2 and "web-iscsi has changed since the campaign" in capsys.readouterr().err
 
 
 def test_a_missing_baseline_is_reported_before_the_campaign_starts(capsys):

@@ -19,6 +19,7 @@ from fenceline.chaos.results.summary import CampaignSummary
 from fenceline.chaos.schedule import Schedule, dump_schedule, parse_schedule
 from fenceline.cli.commands.nightly import write_reports
 from fenceline.model.verdict import Verdict
+from fenceline.report.stats import Duration
 from tests.chaos.campaign_helpers import NO_BASELINE
 
 ACTIONS = [
@@ -46,12 +47,19 @@ def is_varied(schedule: Schedule) -> bool:
 
 
 def night(
-    rule: Rule, runs: int = 99, baseline=NO_BASELINE, known=None, day: int = 1, schedule=SCHEDULE, **options
+    rule: Rule,
+    runs: int = 99,
+    baseline=NO_BASELINE,
+    known=None,
+    day: int = 1,
+    schedule=SCHEDULE,
+    downtime_s=1.0,
+    **options,
 ) -> CampaignSummary:
     """Run ``schedule``, and then at most ``runs`` runs of its triage."""
 
     def episode(schedule: Schedule) -> Episode:
-        outcome = Outcome(Verdict.PASS, "fine")
+        outcome = Outcome(Verdict.PASS, "fine", failovers=(Duration(downtime_s),))
         if finding := rule(schedule):
             outcome = Outcome(Verdict.FAIL, "bad", (finding.violations[0].invariant,), findings=(finding,))
         return Episode(0, dump_schedule(schedule), f"{2000 + day * 50}-01-01T00:00:00+00:00", outcome, 1.0)
@@ -222,3 +230,24 @@ def test_a_fault_that_waited_for_a_failover_is_tried_alone_at_a_fixed_time():
     summary = night(needs("hang", unless=lambda each: all(action.after for action in each.actions)), schedule=schedule)
     (action,) = summary.findings[0].case.schedule.actions
     assert summary.status == 1 and action.fault == "hang" and action.after is None
+
+
+@pytest.mark.parametrize(
+    ("other", "faults", "reason"),
+    [(FINDING, ["hang"], "one fault is enough"), (UNSAFE, ["reboot", "hang"], "it violates safety")],
+)
+def test_a_serious_finding_in_a_run_of_the_triage_fails_the_night(other, faults, reason):
+    def rule(schedule: Schedule) -> Finding | None:
+        if [action.fault for action in schedule.actions] == faults:
+            return replace(other, cause="another-cause", changes=())
+        return needs("stun", "reboot", "hang")(schedule)
+
+    summary = night(rule)
+    assert summary.status == 1 and "failed: another-cause" in summary.text and reason in summary.text
+
+
+@pytest.mark.parametrize(("downtime_s", "status"), [(28.0, 1), (10.0, 0)])
+def test_a_basic_scenario_that_nearly_missed_its_budget_is_run_with_other_seeds(downtime_s, status):
+    schedule = SCHEDULE.with_actions(SCHEDULE.actions[1:2]).model_copy(update={"profile": "basic"})
+    rule = needs("reboot", unless=lambda each: each.seed == schedule.seed)
+    assert night(rule, schedule=schedule, downtime_s=downtime_s).status == status

@@ -193,3 +193,8 @@ announced-on-cut-cable:
   omits: ["did not announce"]
 killed-before-flush:
   names: ["its process ended", "innodb_flush_log_at_trx_commit=0"]
+two-faults-on-lvs:
+  names: ["delay_loop 60"]
+sticky-clients:
+  names: ["persistence_timeout"]
+  omits: ["had not removed"]

@@ -17,7 +17,7 @@ from fenceline.chaos.experiment import OutOfTime, Rate, Trials, rate_of, seeded,
 from fenceline.chaos.feature_writer import FailingSchedule, feature_text
 from fenceline.chaos.findings.baseline import Baseline
 from fenceline.chaos.findings.finding import Finding, longest
-from fenceline.chaos.generation.generator import ScheduleGenerator, as_basic_scenario
+from fenceline.chaos.generation.generator import BASIC, ScheduleGenerator, as_basic_scenario
 from fenceline.chaos.history import KnownFinding
 from fenceline.chaos.outcome import Outcome
 from fenceline.chaos.profile import load_profile
@@ -40,6 +40,8 @@ _MORE_SEEDS = 8
 _MAX_CHANGES = 3
 #: The placebo lengthens each boot by this much. That shifts all timers, as any change does, and cures nothing.
 _PLACEBO_S = 0.1
+#: A basic scenario that has used more than this share of its budget is run with other seeds.
+_NEAR_MISS = 0.75
 
 
 @dataclass
@@ -109,6 +111,20 @@ def cases_of(episodes: Iterable[Episode], baseline: Baseline) -> list[Case]:
     return sorted(cases, key=lambda case: rank(case.finding))
 
 
+def _further_cases(runs: Iterable[tuple[Schedule, Outcome]], episodes: Sequence[Episode]) -> Iterator[Case]:
+    """Yield a case for each finding that would fail a campaign, in ``runs`` that were derived from ``episodes``."""
+    originals = [finding for episode in episodes for finding in episode.findings]
+    for schedule, outcome in runs:
+        for finding in outcome.all_findings:
+            is_serious = len(schedule.actions) == 1 or any(each.is_safety for each in finding.violations)
+            if is_serious and not any(map(finding.repeats, originals)):
+                yield Case(replace(finding, topology=episodes[0].topology), episodes, schedule, outcome.folder)
+
+
+def _other_seeds(schedule: Schedule) -> list[Schedule]:
+    return [seeded(schedule, number + 1) for number in range(_SEEDS)]
+
+
 @dataclass
 class Triage:
     """The triage of the findings in ``episodes`` that ``baseline`` does not accept.
@@ -137,7 +153,7 @@ class Triage:
         The gate depends on whether one fault is enough, so that is tested first. Smaller sets of faults come last.
         """
         merged: dict[str, Case] = {}
-        for case in (self._shrunk(case, trials) for case in self._untriaged):
+        for case in self._all_shrunk(trials):
             # Without their idle faults, several symptoms may turn out to be the same.
             if other := merged.get(case.finding.id):
                 best = min(other, case, key=lambda each: (each.needs_several, not each.is_minimal, each.fault_count))
@@ -148,8 +164,7 @@ class Triage:
         fixed = [key for key, known in self.known.items() if key not in merged and self._is_fixed(known, trials)]
         for case in self.unaccepted(merged.values()):
             try:
-                others = [seeded(case.schedule, number + 1) for number in range(_SEEDS)]
-                case.rate = rate_of(trials.outcomes(others), case.recurs_in)
+                case.rate = rate_of(trials.outcomes(_other_seeds(case.schedule)), case.recurs_in)
                 self._find_remedy(case, trials)
             except OutOfTime:
                 case.notes.append("the triage was not finished")
@@ -159,7 +174,43 @@ class Triage:
         """Return those ``cases`` that are shrunk, and that the baseline does not accept."""
         return [case for case in cases if case.is_shrunk and not self.baseline.accepts(case.finding)]
 
-    def _shrunk(self, case: Case, trials: Trials) -> Case:
+    def _all_shrunk(self, trials: Trials) -> Iterator[Case]:
+        """Yield the cases of the episodes, and those of the serious findings in the runs of the triage itself."""
+        pending = list(self._untriaged)
+        known = {(case.finding.id, case.fault_count == 1) for case in pending}
+
+        def add(runs: Iterable[tuple[Schedule, Outcome]], episodes: Sequence[Episode]) -> None:
+            for case in _further_cases(runs, episodes):
+                identity = case.finding.id, case.fault_count == 1
+                if identity not in known and not self.baseline.accepts(case.finding):
+                    known.add(identity)
+                    pending.append(case)
+
+        for episode, schedule in self._near_misses:
+            with contextlib.suppress(OutOfTime):
+                trials.outcomes(_other_seeds(schedule))
+            add(trials.finished(_other_seeds(schedule)), [episode])
+        for case in pending:  # it grows
+            tried: list[Schedule] = []
+            yield (shrunk := self._shrunk(case, trials, tried))
+            add(trials.finished([*tried, *_other_seeds(shrunk.schedule)]), case.episodes)
+
+    @cached_property
+    def _near_misses(self) -> list[tuple[Episode, Schedule]]:
+        """The basic scenarios that passed with most of their budget used. The phase of a timer may have decided."""
+        misses = []
+        for episode in self.episodes:
+            if not episode.outcome or episode.outcome.verdict is not Verdict.PASS:
+                continue
+            schedule = parse_schedule(parse_yaml(episode.schedule), "campaign")
+            if schedule.profile == BASIC and (topology := self._topology(schedule)):
+                budget_s = min(service.failover_budget for service in topology.services.values())
+                if any(_NEAR_MISS * budget_s < each.seconds <= budget_s for each in episode.outcome.failovers):
+                    misses.append((episode, schedule))
+        return misses
+
+    def _shrunk(self, case: Case, trials: Trials, tried: list[Schedule]) -> Case:
+        """Return ``case`` with as few faults as the runs so far allow, and add their schedules to ``tried``."""
         original, case = case.finding, replace(case, notes=[])
         if self.baseline.accepts(original):
             return case
@@ -178,6 +229,7 @@ class Triage:
             return finding.repeats(original) and not self.baseline.accepts(same)
 
         def run(schedule: Schedule) -> Outcome:
+            tried.append(schedule)
             return trials.outcomes([schedule], can_wait=1 < len(schedule.actions) < len(case.schedule.actions))[0]
 
         times = 1 if is_repeatable(case.schedule.driver, None) else _SEEDS

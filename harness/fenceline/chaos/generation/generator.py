@@ -47,7 +47,7 @@ _SCALE_FACTORS = (0.5, 1.0, 1.0, 2.0)
 #: Among the faults of a topology's limits, this stands for any that keep running members from hearing each other.
 _SPLIT = "split"
 #: The basic scenarios, one for each defence of a cluster. Each maps its faults to a sample of their parameters.
-_BASIC = (
+_BASIC_FAULTS = (
     {"power-off": "node={active}"},
     {"network-cut": "node={active} networks={heartbeat-nets}"},
     {"service-kill": "node={active} service={service}"},
@@ -60,6 +60,8 @@ _BASIC = (
 )
 #: The time between the faults of a basic scenario, and how long one lasts that stops the service on all nodes.
 _BASIC_STEP_S = 30.0
+#: The profile that the schedule of a basic scenario names.
+BASIC = "basic"
 
 
 class ScheduleGenerator:
@@ -148,7 +150,7 @@ class ScheduleGenerator:
         """The actions of those basic scenarios that the topology and the profile allow, by their number."""
         scenarios: dict[int, tuple[Action, ...]] = {}
         order = self.topology.preferred_nodes(self.service)
-        for number, samples in enumerate(_BASIC):
+        for number, samples in enumerate(_BASIC_FAULTS):
             faults = [name in self.names and self._sample_fault(name, text, order) for name, text in samples.items()]
             if all(faults):
                 actions = tuple(self._basic_action(fault, step) for step, fault in enumerate(faults))
@@ -369,7 +371,7 @@ class ScheduleGenerator:
 
 def as_basic_scenario(schedule: Schedule, actions: Sequence[Action]) -> Schedule:
     """Return ``schedule`` with the ``actions`` of a basic scenario in place of its own."""
-    return schedule.model_copy(update={"actions": tuple(actions), "profile": "basic", "length": 2 * _BASIC_STEP_S})
+    return schedule.model_copy(update={"actions": tuple(actions), "profile": BASIC, "length": 2 * _BASIC_STEP_S})
 
 
 def _without_idle_start(actions: Sequence[Action]) -> list[Action]:

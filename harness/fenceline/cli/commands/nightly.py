@@ -30,7 +30,7 @@ from fenceline.chaos.results.allure import write_allure
 from fenceline.chaos.results.page import campaign_page
 from fenceline.chaos.results.summary import CampaignSummary, junit
 from fenceline.chaos.scenario_trials import ScenarioTrials
-from fenceline.chaos.schedule import SCHEDULE_FILE, Schedule, dump_schedule
+from fenceline.chaos.schedule import SCHEDULE_FILE, Schedule, dump_schedule, parse_schedule, topology_key, topology_of
 from fenceline.chaos.workers import process
 from fenceline.chaos.workers.fleet import Fleet
 from fenceline.chaos.workers.identity import identity
@@ -41,6 +41,7 @@ from fenceline.cli.commands.chaos import (
     INCONCLUSIVE,
     INTERRUPTED,
     VIOLATED,
+    ChaosError,
     checked_schedule,
     output_folder,
     profile_folders,
@@ -55,6 +56,7 @@ from fenceline.core.paths import confined, replace_file
 from fenceline.core.project import Project, current_project
 from fenceline.diagnosis.result_text import violations
 from fenceline.diagnosis.run_record import load_run_record
+from fenceline.model.documents import parse_yaml
 from fenceline.model.load import name_for_schedules
 from fenceline.replay.saved_run import trusted_test
 from fenceline.report.allure_html import RESULTS
@@ -79,6 +81,7 @@ def nightly(args: argparse.Namespace) -> int:
     generator_for = _generators(plan, project)
     store = CampaignStore(folder, plan)
     store.check(project.topologies)
+    _check_resumption(store, folder, project)
     workers = _workers(args, plan.driver, history)
     interrupt_on_termination()
     given = {"baseline": args.baseline, "seed": args.seed, "alluredir": args.alluredir}
@@ -127,6 +130,18 @@ def nightly(args: argparse.Namespace) -> int:
             )
             write_reports(folder, summary, history, args.alluredir)
     return INTERRUPTED if is_interrupted and summary.status != VIOLATED else summary.status
+
+
+def _check_resumption(store: CampaignStore, folder: Path, project: Project) -> None:
+    """Refuse to resume if a topology has changed, because the saved results would say nothing about it."""
+    episodes = store.episodes()
+    for episode in {episode.topology: episode for episode in episodes}.values():
+        schedule = parse_schedule(parse_yaml(episode.schedule), "campaign")
+        current = topology_of(schedule.model_copy(update={"topology_key": None}), project.topologies)
+        if schedule.topology_key not in (None, topology_key(current)):
+            raise ChaosError(f"{episode.topology} has changed since the campaign in {folder} began: use a new --output")
+    if episodes:
+        log_progress(f"resuming the campaign of {episodes[0].begun}: its episodes so far are not run again")
 
 
 def triage(args: argparse.Namespace) -> int:

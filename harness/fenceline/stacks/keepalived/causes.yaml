@@ -13,7 +13,8 @@ real-server-detection:
   purpose: Intervals and retries keep one slow reply from removing a healthy server.
   try:
   - {"services.$service.group.*.interval": at most 1s, "services.$service.group.*.timeout": at most 1s,
-     "services.$service.group.*.retries": 1, "services.$service.group.*.monitor": at most 1s}
+     "services.$service.group.*.retries": 1}
+  - {"services.$service.group.*.monitor": at most 1s}
   - {"services.$service.group.*.check": http}
 persistence:
   purpose: Persistence keeps the requests of one session on one server.

@@ -10,6 +10,7 @@ from fenceline.core.clock import SECOND
 from fenceline.diagnosis.base import Cause, Diagnosis, Wait, listed
 from fenceline.diagnosis.failure import cited
 from fenceline.diagnosis.merged_log import filled
+from fenceline.judge.timeline.fault_records import FaultRecord
 from fenceline.judge.timeline.history import first, first_ns, times_of
 from fenceline.judge.timeline.intervals import FOREVER, IntervalSet, Span
 from fenceline.judge.timeline.node_states import ON
@@ -42,12 +43,15 @@ class KeepalivedDiagnosis(Diagnosis):
         since = Span(record.begin.t_ns if record else failure.span.start_ns, failure.end_ns)
         until_takeover = Span(since.start_ns, first_ns(self._entered("MASTER", since)))
         hit = failure.nodes_hit_by(record) if record else set()
-        if record and not (record.impact.lost | record.impact.ineligible | hit).isdisjoint(self._real_servers):
+        on_real_servers = [each for each in failure.faults if self._affects_real_server(each)]
+        if record in on_real_servers:
             yield from self._dead_real_server(since)
             return
         yield from self._unable_backups(until_takeover)
         yield from self._without_real_servers()
         yield from self._without_master()
+        for other in (each for each in on_real_servers if each.span.overlaps(failure.outage)):
+            yield from self._dead_real_server(Span(other.begin.t_ns, failure.end_ns))
         has_left = first(event for event in failure.decisions("vrrp.state", since) if event.node == owner)
         check = first(self._failed_scripts(owner, since))
         if check and not has_left:
@@ -85,11 +89,16 @@ class KeepalivedDiagnosis(Diagnosis):
     def _real_servers(self) -> tuple[str, ...]:
         return self.topology.nodes_with("real-server")
 
+    def _affects_real_server(self, record: FaultRecord) -> bool:
+        affected = record.impact.lost | record.impact.ineligible | self.failure.nodes_hit_by(record)
+        return not affected.isdisjoint(self._real_servers)
+
     def _dead_real_server(self, since: Span) -> Iterator[Wait]:
         failure = self.failure
         if all(self.history.power_at(node, since.scaled(0.5).end_ns) != ON for node in self._real_servers):
             yield Wait(since, Cause("no-real-server", "no real server was running"), is_obstacle=True)
-        removed_ns = first_ns(failure.logged("Removing service| is DOWN", failure.old_owner, since))
+        director = failure.owner_at(since.end_ns) or failure.old_owner
+        removed_ns = first_ns(failure.logged("(?:Removing|Disabling) service| is DOWN", director, since))
         checks = failure.settings.quote(_CONF, "delay_loop", "retry", "delay_before_retry", "TCP_CHECK")
         fault = failure.fault_name(failure.fault_before(since.start_ns))
         text = f"the health check had not removed the real server after {fault}, so it still got requests"
