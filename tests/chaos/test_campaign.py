@@ -354,6 +354,13 @@ def test_every_second_episode_is_a_basic_scenario_that_a_profile_allows(tmp_path
     assert [[each["fault"] for each in schedules[n]["actions"]] for n in (1, 3)] == [["power-off"], ["service-kill"]]
 
 
+def test_only_random_episodes_get_virtual_machines(tmp_path):
+    campaign = ScriptedCampaign(tmp_path / "night", plan=PLAN.model_copy(update={"block": 1, "episodes": 6}))
+    campaign.run()
+    schedules = [parse_yaml(episode.schedule) for episode in campaign.store.episodes()]
+    assert {schedule["profile"] for schedule in schedules if schedule.get("changes")} == {"power"}
+
+
 def test_a_resumed_campaign_repeats_no_schedule_and_keeps_its_turns(tmp_path):
     plan = PLAN.model_copy(update={"topologies": ("web-iscsi", "ledger-drbd"), "block": 2})
     first = ScriptedCampaign(tmp_path / "night", plan=plan)

@@ -221,13 +221,15 @@ class Campaign:
         profile, seed = plan.episode_settings(topology, index)
         _, boot_seed = plan.episode_settings(topology, index - index % plan.block)
         self._topologies[number] = topology
-        schedule = self.generator_for(topology, profile).episode(seed, boot_seed, plan.length, plan.driver)
+        generator = self.generator_for(topology, profile)
         # Among some hundred faults, a night's random choice would often miss the one that shows a lost defence.
         generators = [self.generator_for(topology, name) for name, weight in plan.profiles.items() if weight > 0]
-        basic = ChainMap(*(generator.basic_scenarios for generator in generators))
+        basic = ChainMap(*(each.basic_scenarios for each in generators))
         if index % 2 and index // 2 < len(basic):
+            # On the topology's own hardware: the instant fencing of a virtual machine would hide a fence race.
+            schedule = generator.generate(seed, plan.length, plan.driver).booted_with(boot_seed)
             return as_basic_scenario(schedule, basic[sorted(basic)[index // 2]])
-        return schedule
+        return generator.episode(seed, boot_seed, plan.length, plan.driver)
 
     def _needs_full_folder(self, number: int) -> bool:
         """Return whether the episode's run folder must stay complete even if it passed."""
