@@ -85,6 +85,7 @@
   cause: drbd-stale-promoted
   harm:
     durability: {lost: 2min}
+    no split brain: {split-brain: 0s}  # if the old primary returns
 
 # {fault: stun, with: {node: the active node, seconds: 25}}
 - reason: softdog is paused with its machine, so a node that resumes after msgwait runs beside its successor for an instant.
