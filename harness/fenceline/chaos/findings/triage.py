@@ -322,8 +322,9 @@ class Triage:
             if case.recurs_in(outcome) or not _is_no_worse(outcome, before):
                 faults = " and ".join(action.fault for action in schedule.actions)
                 return False, f"{evidence}, but {faults} alone is then {outcome.verdict}: {outcome.reason}"
-        rest = ", and the rest end as they do without it" if failed else ""
-        return True, f"{evidence}; {len(basics) - len(failed)} of the {len(basics)} basic scenarios pass{rest}"
+        passes = sum(outcome.verdict is Verdict.PASS for outcome in trials.outcomes(basics))
+        rest = ", and the rest end as the baseline accepts, or as they do without it" if passes < len(basics) else ""
+        return True, f"{evidence}; {passes} of the {len(basics)} basic scenarios pass{rest}"
 
     def _basic_schedules(self, remedy: Schedule) -> list[Schedule]:
         topology = topology_of(remedy, self.project_folders)
