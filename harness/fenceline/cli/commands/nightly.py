@@ -134,7 +134,7 @@ def nightly(args: argparse.Namespace) -> int:
 
 def _check_resumption(store: CampaignStore, folder: Path, project: Project) -> None:
     """Refuse to resume if a topology has changed, because the saved results would say nothing about it."""
-    episodes = store.episodes()
+    episodes = list(store.episodes())
     for episode in {episode.topology: episode for episode in episodes}.values():
         schedule = parse_schedule(parse_yaml(episode.schedule), "campaign")
         current = topology_of(schedule.model_copy(update={"topology_key": None}), project.topologies)
