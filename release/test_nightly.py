@@ -75,6 +75,16 @@ def test_a_remote_node_that_returns_takes_nothing_from_a_new_member(tmp_path):
     assert "unwanted-failback" not in verdict.read_text()
 
 
+@pytest.mark.xfail(
+    strict=True,
+    raises=subprocess.CalledProcessError,
+    reason="two monitors and the stop of nginx add up to 40 s, and the budget is 30 s",
+)
+def test_a_node_that_can_open_no_files_gives_its_service_up_in_time(tmp_path):
+    actions = "{fault: file-exhaustion, with: {node: node1}, at: 2s, for: 22.1s}"
+    replay(tmp_path, "services-3", actions, "virtual-machine")
+
+
 def replay(tmp_path, topology: str, actions: str, hardware: str = "server") -> None:
     schedule = f"topology: {topology}\nseed: 1\nlength: 45s\nprobe_interval: 100ms\nactions: [{actions}]\n"
     schedule += f"changes: {{hardware: {hardware}}}\n"

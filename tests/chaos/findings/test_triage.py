@@ -247,7 +247,7 @@ def test_a_serious_finding_in_a_run_of_the_triage_fails_the_night(other, faults,
 
 
 @pytest.mark.parametrize(("downtime_s", "status"), [(28.0, 1), (10.0, 0)])
-def test_a_basic_scenario_that_nearly_missed_its_budget_is_run_with_other_seeds(downtime_s, status):
+def test_a_basic_scenario_that_nearly_missed_its_budget_is_run_at_other_times(downtime_s, status):
     schedule = SCHEDULE.with_actions(SCHEDULE.actions[1:2]).model_copy(update={"profile": "basic"})
-    rule = needs("reboot", unless=lambda each: each.seed == schedule.seed)
+    rule = needs("reboot", unless=lambda each: each.actions[0].at < 30)
     assert night(rule, schedule=schedule, downtime_s=downtime_s).status == status

@@ -42,6 +42,8 @@ _MAX_CHANGES = 3
 _PLACEBO_S = 0.1
 #: A basic scenario that has used more than this share of its budget is run with other seeds.
 _NEAR_MISS = 0.75
+#: Its faults then come this much later, because a seed hardly changes the phase of a timer of up to a minute.
+_DELAYS_S = (23.0, 41.0, 7.0)
 
 
 @dataclass
@@ -125,6 +127,11 @@ def _other_seeds(schedule: Schedule) -> list[Schedule]:
     return [seeded(schedule, number + 1) for number in range(_SEEDS)]
 
 
+def _delayed(schedule: Schedule, delay_s: float) -> Schedule:
+    actions = tuple(action.model_copy(update={"at": (action.at or 0.0) + delay_s}) for action in schedule.actions)
+    return schedule.model_copy(update={"actions": actions, "length": schedule.length + delay_s})
+
+
 @dataclass
 class Triage:
     """The triage of the findings in ``episodes`` that ``baseline`` does not accept.
@@ -187,9 +194,10 @@ class Triage:
                     pending.append(case)
 
         for episode, schedule in self._near_misses:
+            later = [_delayed(*pair) for pair in zip(_other_seeds(schedule), _DELAYS_S, strict=True)]
             with contextlib.suppress(OutOfTime):
-                trials.outcomes(_other_seeds(schedule))
-            add(trials.finished(_other_seeds(schedule)), [episode])
+                trials.outcomes(later)
+            add(trials.finished(later), [episode])
         for case in pending:  # it grows
             tried: list[Schedule] = []
             yield (shrunk := self._shrunk(case, trials, tried))
