@@ -204,7 +204,7 @@ def started(monkeypatch):
     return commands
 
 
-@pytest.mark.parametrize("command", [["provision"], ["provision", "--force"], ["up"], ["chaos", "run"]])
+@pytest.mark.parametrize("command", [["provision"], ["provision", "--force"], ["cluster", "up"], ["chaos", "run"]])
 def test_the_playbook_of_somebody_elses_topology_needs_permission(project, tmp_path, started, capsys, command):
     foreign = str(shutil.copytree(project, tmp_path / "foreign") / "topologies" / "web.yaml")
     assert main([*command, foreign]) != 0
