@@ -18,12 +18,14 @@ nav:
   - Home: index.md
   - Tutorial: tutorial.md
   - Bring your cluster:
+      - how-to/bring-a-cluster.md
       - how-to/provision.md
-      - how-to/adopt.md
+      - how-to/any-service.md
+      - how-to/cloud-image.md
       - how-to/attach.md
+      - how-to/adopt.md
       - how-to/lint.md
       - how-to/own-application.md
-      - how-to/own-image.md
   - Write tests:
       - how-to/python.md
       - how-to/downtime.md

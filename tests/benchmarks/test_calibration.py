@@ -87,8 +87,8 @@ class Net:
         before, self.is_cut = self.simulation.clock.now_ns(), is_cut
         return before, self.simulation.clock.now_ns()
 
-    def ask(self, target):
-        probe = _Probe(target, SimpleNamespace(close=lambda: None), None, self.simulation.clock.now_ns())
+    def ask(self, target, _address):
+        probe = _Probe(target, target.address, SimpleNamespace(close=lambda: None), None, self.simulation.clock.now_ns())
         self.client._open_probes[target].append(probe)
 
         def connected():

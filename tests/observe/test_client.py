@@ -13,6 +13,7 @@ from types import SimpleNamespace as Thing
 import pytest
 
 from fenceline.core.errors import Timeout
+from fenceline.model.login import DEFAULT_LOGIN
 from fenceline.observe import client as client_module
 from fenceline.observe import targets
 from fenceline.observe.client import ClientObserver, RoutedClientObserver
@@ -69,6 +70,8 @@ def topology(port: int):
         active="one",
         client=None,
         is_probed_at_vip=True,
+        endpoints=(),
+        login=DEFAULT_LOGIN,
     )
     vipless = Thing(vip=None, port=None, active="one", client=None)
     return Thing(services={"web": service, "vipless": vipless}, nodes={"n1": 1, "n2": 2}, probe_interval=None)
@@ -131,8 +134,8 @@ def silent(simulation, kind, connected=True, probe_interval_s=None, on_probe=lam
     cluster_topology.services["web"].probe_interval_s = probe_interval_s
     observer = kind(Thing(tcp_socket=NoSocket), cluster_topology, simulation.log, simulation.loop)
 
-    def ask(target):
-        probe = client_module._Probe(target, NoSocket(), None, simulation.clock.now_ns())
+    def ask(target, _address):
+        probe = client_module._Probe(target, target.address, NoSocket(), None, simulation.clock.now_ns())
         probe.connected = connected
         observer._open_probes[target].append(probe)
         on_probe(probe)
@@ -395,6 +398,7 @@ def test_a_service_that_is_active_on_all_nodes_is_probed_on_each(log, loop, serv
         is_probed=False,
         probe_interval_s=None,
         active="all",
+        login=DEFAULT_LOGIN,
     )
     both = Thing(
         services={"farm": farm},
@@ -479,3 +483,13 @@ def test_the_parser_rejects_invalid_responses(raw, expected):
     with pytest.raises(ValueError, match=expected):
         if reply.feed(raw) is None:
             reply.feed(b"")
+
+
+def test_a_client_with_several_addresses_fails_only_while_none_answers(server, log, loop, monkeypatch):
+    target = targets.Target("web", None, "127.0.0.2", server.port, alternatives=("127.0.0.1",))
+    monkeypatch.setattr(ClientObserver, "_targets_in", lambda *_: {"web": [target]})
+    with observing(server, log, loop):
+        several(log, 5)
+        assert all(event.ok for event in replies(log))
+        server.close()
+        log.wait_for(lambda event: event.kind == "reply" and not event.ok, WAIT_TIMEOUT_S, "a failure")

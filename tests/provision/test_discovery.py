@@ -15,6 +15,7 @@ from fenceline.guest.ssh import Result
 from fenceline.model.load import load_with_overrides, parse_topology
 from fenceline.model.probes import other_endpoints
 from fenceline.provision.discovery import _patroni_file, discover
+from fenceline.stacks.patroni.provisioned import primary_port
 
 STORAGE = {
     "nodes": {"san": {"role": "storage"}},
@@ -74,7 +75,10 @@ def discovered(project, resources, **overrides):
             raise ClusterError(what)
 
     found = discover(SimpleNamespace(topology=blank, session=session, poll=poll), Progress(lambda line: None))
-    return parse_topology(json.loads(blank.model_dump_json()) | found.description, "discovery"), found.not_tested
+    if found.problem:
+        raise ProvisionError(found.problem)
+    topology = parse_topology(json.loads(blank.model_dump_json()) | found.description, "discovery")
+    return topology, list(topology.not_tested)
 
 
 def test_the_real_disk_socket_and_link_replace_those_of_the_adopted_copy(project):
@@ -132,12 +136,10 @@ def test_a_second_address_is_probed(project):
 
 
 def test_patronis_live_settings_replace_those_of_its_first_start():
-    def run(command):
-        live = '{"ttl": 20, "synchronous_mode": true}'
-        return SimpleNamespace(out=live if "curl" in command else "name: a\nbootstrap: {dcs: {ttl: 30, loop_wait: 9}}")
-
-    member = SimpleNamespace(session=SimpleNamespace(run=run))
-    document = yaml.safe_load(_patroni_file("a", member, member))
+    live, first = '{"ttl": 20, "synchronous_mode": true}', "name: a\nbootstrap: {dcs: {ttl: 30, loop_wait: 9}}"
+    session = SimpleNamespace(run=lambda command, text="": SimpleNamespace(out=live if "/config" in command else first))
+    cluster = SimpleNamespace(poll=lambda *_, **__: None)
+    document = yaml.safe_load(_patroni_file(cluster, SimpleNamespace(session=session)))
     assert document == {"name": "a", "bootstrap": {"dcs": {"ttl": 20, "synchronous_mode": True}}}
 
 
@@ -153,3 +155,18 @@ def test_an_application_that_uses_udp_is_found(project):
     sockets = {"ss -lunp": 'UNCONN 0 0 0.0.0.0:53 0.0.0.0:* users:(("udpd",pid=53,fd=3))\n'}
     topology, _ = discovered(project, f'<group id="dns">{VIP}{primitive("app", "udpd")}</group>', web1=sockets)
     assert topology.services["dns"].port == 53
+
+
+@pytest.mark.parametrize(
+    ("text", "port"),
+    [
+        (
+            "listen ro\n bind *:5001\n option httpchk /replica\nlisten rw\n bind *:5000\n option httpchk /primary\n",
+            5000,
+        ),
+        ("frontend f\n bind :6432\n default_backend b\nbackend b\n option httpchk OPTIONS /master\n", 6432),
+        ("listen stats\n bind *:7000\n # option httpchk /primary\n", None),
+    ],
+)
+def test_clients_of_patroni_take_the_port_on_which_haproxy_leads_to_the_primary(text, port):
+    assert primary_port(text) == port

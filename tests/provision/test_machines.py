@@ -33,7 +33,7 @@ FAILING_PLAYBOOK = """\
   gather_facts: false
   tasks:
     - name: Download something
-      ansible.builtin.raw: curl -fsS --proxy http://10.9.0.1:3142 http://example.org/
+      ansible.builtin.raw: curl -fsS https://example.org/
 """
 
 
@@ -86,7 +86,7 @@ def test_a_failed_task_ends_with_its_own_message_and_caches_nothing(project, res
     result = run("fenceline.cli", "provision", "web")
     message = result.stdout.partition("fenceline: site.yml failed")[2]
     assert result.returncode == 1 and "TASK [Download something]" in message, result.stdout
-    assert "fatal: [web1]: FAILED!" in message and "returned error: 403" in message
+    assert "fatal: [web1]: FAILED!" in message and "hosts: ['example.org']" in message
     assert not folder.exists()
 
 

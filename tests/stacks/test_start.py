@@ -15,7 +15,7 @@ def started(name, start):
     seed = SeedDisk()
     make_stack(topology, {}, "secret", lambda node: True).seed_member(topology.cluster_nodes[0], seed)
     boot_commands = "\n".join(seed.units + [line for line in seed.late if "start" in line])
-    return {unit for unit in topology.stack.units(topology) if unit in boot_commands}
+    return {unit for unit in topology.stack.member_units(topology) if unit in boot_commands}
 
 
 @pytest.mark.parametrize(
@@ -23,7 +23,7 @@ def started(name, start):
 )
 def test_it_starts_at_boot_or_never(name):
     topology = load_with_overrides(name, (), None, "a test")
-    assert started(name, "boot") == set(topology.stack.units(topology))
+    assert started(name, "boot") == set(topology.stack.member_units(topology))
     assert started(name, "never") == set()
 
 

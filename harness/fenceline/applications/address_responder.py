@@ -10,7 +10,10 @@ _PATH = "/usr/lib/fenceline/address_responder.py"
 _PROGRAM = """\
 import socket, sys
 answer = b"HTTP/1.1 200 OK\\r\\nX-Node: %s\\r\\nContent-Length: 0\\r\\n\\r\\n" % socket.gethostname().encode()
-server = socket.create_server(("", int(sys.argv[1])), family=socket.AF_INET6, dualstack_ipv6=True)
+server = socket.socket(socket.AF_INET6)
+server.setsockopt(socket.IPPROTO_IPV6, socket.IPV6_V6ONLY, 0)
+server.bind(("", int(sys.argv[1])))
+server.listen()
 while True:
     with server.accept()[0] as client:
         client.settimeout(1.0)

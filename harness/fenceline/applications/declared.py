@@ -26,7 +26,7 @@ def placeholder_values(topology: Topology, name: str, resource: AgentResource) -
     """
     service, values = topology.services[name], {"service": name, "nodes": ",".join(topology.cluster_nodes)}
     if resource.port is not None:
-        values["port"] = str(resource.port)
+        values["port"] = str(resource.client_port or resource.port)
     if disk := resource.local_disk or service.filesystem or service.local_disk:
         values["mountpoint"] = disk.mountpoint
     if service.vip is not None:

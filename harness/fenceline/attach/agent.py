@@ -222,7 +222,7 @@ class NodeAgent:
         Raises:
             AttachError: If another run has the lock.
         """
-        units = " ".join(f"{unit}.service" for unit in topology.stack.units(topology))
+        units = " ".join(f"{unit}.service" for unit in topology.stack.member_units(topology))
         files = {
             f"{FOLDER}/owner": f"{self._identity} {getpass.getuser()}@{socket.gethostname()}, pid {os.getpid()}",
             f"{FOLDER}/remove": f"python={shlex.quote(self._session.relay.python)}\n{_REMOVE_SCRIPT}",

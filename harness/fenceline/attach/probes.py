@@ -56,13 +56,17 @@ class LiveClient(ClientObserver):
         self._nodes = set()
         for name in self._targets:
             service = settings.services[name]
-            self._requests[name] = service.probe_command or service.probe
-            if service.probe_command:
-                self._dialogues[name], default_s = CommandDialogue, _COMMAND_INTERVAL_S
-            else:
-                scheme = urlsplit(str(service.probe)).scheme
-                self._dialogues[name], default_s = _DIALOGUES[scheme], max(_URL_INTERVAL_S, PROBERS[scheme].interval)
+            default_s = _COMMAND_INTERVAL_S
+            if not service.probe_command:
+                default_s = max(_URL_INTERVAL_S, PROBERS[urlsplit(str(service.probe)).scheme].interval)
             self._usual_interval_s[name] = service.probe_interval or default_s
+
+    def _new_dialogue(self, target: Target) -> Dialogue | None:
+        service = self._settings.services[target.service]
+        if service.probe_command:
+            return CommandDialogue(target.service, service.probe_command)
+        make = _DIALOGUES[urlsplit(str(service.probe)).scheme]
+        return make(target.service, service.probe) if make else None
 
     def _targets_in(self, topology: Topology) -> dict[str, list[Target]]:
         targets = {}

@@ -20,6 +20,7 @@ from fenceline.attach.ssh import Connection
 from fenceline.core.clock import HOST_CLOCK, Clock, Flag
 from fenceline.core.errors import MachineError, Timeout
 from fenceline.core.terminal import one_line
+from fenceline.guest.python import FIND_PYTHON
 from fenceline.guest.ssh import Result, wait_until_reachable
 from fenceline.model.documents import parse_json
 
@@ -30,7 +31,7 @@ _MAX_REPLY_BYTES = 64 << 20
 _NO_PYTHON, _NO_SUDO = "fenceline: no python", "fenceline: no sudo"
 #: $1 says whether root is needed. sudo would remove SSH_CONNECTION from the environment.
 _START_SCRIPT = (
-    f"python=$(command -v python3 || command -v /usr/libexec/platform-python) || {{ echo {_NO_PYTHON} >&2; exit; }}; "
+    f"python=$({FIND_PYTHON}) || {{ echo {_NO_PYTHON} >&2; exit; }}; "
     f'sudo=; [ -z "$1" ] || [ "$(id -u)" = 0 ] || sudo="sudo -n"; '
     f'$sudo "$python" -S -c "import json, sys; exec(json.loads(sys.stdin.readline()))" "$SSH_CONNECTION" '
     f"|| $sudo true || echo {_NO_SUDO} >&2"

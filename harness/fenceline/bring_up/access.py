@@ -10,6 +10,7 @@ import subprocess
 from collections.abc import Sequence
 from pathlib import Path
 
+from fenceline.guest.cloud_init import login_user
 from fenceline.guest.ssh import KeyPair
 from fenceline.host import rootless
 from fenceline.model.addressing import management_address
@@ -19,7 +20,6 @@ ENTER, SSH_CONFIG, HOSTS = "enter", "ssh_config", "hosts"
 _CONTROL_SOCKETS = "ssh-*"
 #: OpenSSH options for every machine. A persistent connection closes 4 s after its machine dies, or 30 s after last use.
 _OPTIONS = {
-    "User": "root",
     "IdentitiesOnly": "yes",
     "GlobalKnownHostsFile": "/dev/null",
     "StrictHostKeyChecking": "yes",
@@ -47,13 +47,15 @@ def write_access(folder: Path, topology: Topology, host_key: KeyPair, enter: Seq
     (folder / HOSTS).write_text(
         "127.0.0.1 localhost\n::1 localhost\n" + "".join(f"{address} {node}\n" for node, address in addresses.items())
     )
-    (folder / SSH_CONFIG).write_text(ssh_config(folder, addresses))
+    (folder / SSH_CONFIG).write_text(
+        ssh_config(folder, addresses, {node: login_user(topology, node) for node in addresses})
+    )
     script = folder / ENTER
     script.write_text(rootless.enter_script(enter))
     script.chmod(0o700)
 
 
-def ssh_config(folder: Path, addresses: dict[str, str]) -> str:
+def ssh_config(folder: Path, addresses: dict[str, str], users: dict[str, str]) -> str:
     """Return the text of an ssh_config that works both inside and outside the fabric."""
     options = _OPTIONS | {
         "IdentityFile": f"{folder}/id_ed25519",
@@ -62,7 +64,8 @@ def ssh_config(folder: Path, addresses: dict[str, str]) -> str:
         "ProxyCommand": f"{folder}/{ENTER} bash -c '{_PROXY_SCRIPT}' %h %p",
     }
     text = "".join(
-        f"Host {node}\n    HostName {address}\n    HostKeyAlias {node}\n\n" for node, address in addresses.items()
+        f"Host {node}\n    HostName {address}\n    HostKeyAlias {node}\n    User {users[node]}\n\n"
+        for node, address in addresses.items()
     )
     return text + f"Host {' '.join(addresses)}\n" + "".join(f"    {name} {value}\n" for name, value in options.items())
 

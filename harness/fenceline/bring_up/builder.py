@@ -18,15 +18,15 @@ from fenceline.applications import tables
 from fenceline.applications.address_responder import seed_address_responders
 from fenceline.applications.iscsi_client import seed_initiators
 from fenceline.bring_up.access import close_ssh_connections
-from fenceline.bring_up.cached_disks import copy_disk, root_disk, seed_stock_boot
+from fenceline.bring_up.cached_disks import copy_disk, make_root_disk, root_disk, seed_stock_boot
 from fenceline.core.clock import Clock
 from fenceline.core.key_derivation import derive_bytes
 from fenceline.fencing.bmc import bmc_settings
 from fenceline.guest import fence
+from fenceline.guest.cloud_init import cloud_seed_disk, login_user, write_nocloud_disk
 from fenceline.guest.common_setup import add_rc_local, add_usual_boot, create_seed_disk
 from fenceline.guest.seed import SeedDisk
 from fenceline.guest.ssh import KEY_BYTES, KeyPair, Session, make_key, write_private_key
-from fenceline.guest.user_image import add_user_image_files
 from fenceline.journal.journal import Journal, run_folder
 from fenceline.machines.image.guest_image import GuestImage
 from fenceline.machines.network.protocols import Networks
@@ -81,7 +81,12 @@ def make_sessions(
     for node in topology.nodes:
         # A driver's own session has the same methods as an SSH session.
         sessions[node] = cast("Session | None", driver.session(node)) or Session(
-            node, _ssh_connector(topology, fabric, node), secrets.key, secrets.host_key, clock
+            node,
+            _ssh_connector(topology, fabric, node),
+            secrets.key,
+            secrets.host_key,
+            clock,
+            login_user(topology, node),
         )
         undo.callback(sessions[node].close)
     return sessions
@@ -145,7 +150,9 @@ class MachinePlan:
                 copy_disk(cast(Provision, topology.provision).folder / disk.name, disk)
         root = root_disk(self.root_disks, node) if self.root_disks and node in topology.provisioned_nodes else None
         if root:
-            copy_disk(self.images[node].rootfs, root)
+            make_root_disk(self.images[node], root, settings.disk)
+        if cloud_seed := self.folder / f"{node}.cidata" if self.images[node].boots_itself else None:
+            write_nocloud_disk(cloud_seed, topology, node, self.secrets.key, self.secrets.host_key)
         path = self.folder / f"{node}.seed"
         self._seed(node, len(disks)).write(path)
         nics = tuple(
@@ -166,13 +173,20 @@ class MachinePlan:
             self.images[node],
             settings.role == "storage",
             root,
+            settings.cpus,
+            cloud_seed,
         )
 
     def _seed(self, node: str, storage_disk_count: int) -> SeedDisk:
         topology, settings, kinds = self.topology, self.topology.nodes[node], storage_kinds_in(self.topology)
         agent_settings = {name: value for kind in kinds for name, value in kind.agent_settings(topology, node).items()}
-        seed = create_seed_disk(topology, node, self.secrets.key, self.secrets.host_key, agent_settings)
-        if not topology.provision:
+        is_cloud = self.images[node].boots_itself
+        seed = (
+            cloud_seed_disk(topology, node, agent_settings)
+            if is_cloud
+            else create_seed_disk(topology, node, self.secrets.key, self.secrets.host_key, agent_settings)
+        )
+        if node not in topology.provisioned_nodes:
             for daemon in DAEMON_KINDS.values():
                 daemon.seed_helper(topology, node, seed)
         seed_address_responders(topology, node, seed)
@@ -182,7 +196,7 @@ class MachinePlan:
         seed_local_disks(topology, node, seed, storage_disk_count)
         if node in topology.provisioned_nodes:
             seed_stock_boot(topology, node, seed, self.result)
-        elif node in topology.service_nodes and not self.images[node].boots_itself:
+        elif node in topology.service_nodes:
             add_usual_boot(seed)
         if settings.role == "cluster":
             self.stack.seed_member(node, seed)
@@ -191,11 +205,11 @@ class MachinePlan:
         if topology.stack.config_folder:
             own_files.seed_files(topology, node, seed, self.secrets.bmc_password)
         bmcs = bmc_settings(topology, self.secrets.bmc_password)
-        if node in bmcs:
+        if node in bmcs and not is_cloud:
             seed.add("/usr/sbin/fence_fenceline", _FENCE_AGENT.read_text(), 0o755)
             seed.add("/etc/fenceline/bmcs.json", json.dumps(bmcs), 0o600)
-        if self.images[node].boots_itself:
-            add_user_image_files(topology, node, seed)
+        if is_cloud and any(".service.d/" in path for path in seed.files):
+            seed.setup.append("systemctl daemon-reload")  # systemd has started before the seed was unpacked
         add_rc_local(seed, settings.rc_local)
         self.driver.configure_guest(seed)
         return seed

@@ -4,14 +4,19 @@ from __future__ import annotations
 
 import contextlib
 import os
+import shlex
+import shutil
 import subprocess
 from dataclasses import replace
 from pathlib import Path
 
 from fenceline.core.errors import ClusterError, HostError
 from fenceline.core.lock import mark_in_use
+from fenceline.core.places import search_path
+from fenceline.guest.cloud_init import uplink
 from fenceline.guest.common_setup import add_usual_boot
 from fenceline.guest.seed import SeedDisk
+from fenceline.machines.image.cloud_image import copy_as_raw
 from fenceline.machines.image.guest_image import GuestImage
 from fenceline.model.addressing import harness_address
 from fenceline.model.provision_cache import RESULT, ProvisionResult, read_result
@@ -23,7 +28,7 @@ _COPY_TIMEOUT_S = 600
 
 def root_disk(folder: Path, node: str) -> Path:
     """Return the root disk of ``node`` in the ``folder`` of a result."""
-    return folder / f"{node}.root.ext4"
+    return folder / f"{node}.root.raw"
 
 
 def package_list(folder: Path, node: str) -> Path:
@@ -33,10 +38,38 @@ def package_list(folder: Path, node: str) -> Path:
 
 def copy_disk(source: Path, target: Path) -> None:
     """Copy a disk image, and keep it sparse. Raise HostError if that fails."""
-    command = ["cp", "--reflink=auto", "--sparse=always", "--no-preserve=mode", str(source), str(target)]
+    _run(["cp", "--reflink=auto", "--sparse=always", "--no-preserve=mode", source, target], f"copy the disk {source}")
+
+
+def make_root_disk(image: GuestImage, target: Path, size: int | None) -> None:
+    """Write a raw copy of ``image`` to ``target``, and grow it to ``size`` bytes if that is given.
+
+    Raises:
+        HostError: If that fails, or the image is larger.
+    """
+    if image.boots_itself:
+        copy_as_raw(image.rootfs, image.facts["format"], target)
+    else:
+        copy_disk(image.rootfs, target)
+    if size is None or size == (least := target.stat().st_size):
+        return
+    if size < least:
+        raise HostError(f"nodes.{target.name.partition('.')[0]}.disk: its image needs at least {least / 2**30:g}G")
+    os.truncate(target, size)
+    if not image.boots_itself:  # cloud-init grows the file system of a cloud image
+        _run([shutil.which("resize2fs", path=search_path()) or "resize2fs", "-f", target], f"grow the disk {target}")
+
+
+def free_zeros(disk: Path) -> None:
+    """Give the blocks of zeros in ``disk``, such as a swap file, back to the host if its file system can."""
+    with contextlib.suppress(HostError):
+        _run(["fallocate", "--dig-holes", disk], "free its zeros")
+
+
+def _run(command: list[str | Path], what: str) -> None:
     result = subprocess.run(command, capture_output=True, text=True, timeout=_COPY_TIMEOUT_S, check=False)
     if result.returncode:
-        raise HostError(f"can't copy the disk {source}: {result.stderr.strip()}")
+        raise HostError(f"can't {what}: {result.stderr.strip()}")
 
 
 def cached_result(topology: Topology) -> ProvisionResult | None:
@@ -98,18 +131,21 @@ def provided_devices(topology: Topology) -> dict[str, str]:
 
 
 def seed_stock_boot(topology: Topology, node: str, seed: SeedDisk, result: ProvisionResult | None) -> None:
-    """Make ``node`` boot like a stock Debian host, with its enabled units. Call it when the storage is in ``seed``."""
+    """Make ``node`` boot like a stock host, with its enabled units. Call it when the storage is in ``seed``."""
     assert topology.provision is not None
-    networks = topology.networks_of(node)
-    uplink = next(name for name in (*topology.networks_with("service"), *networks) if name in networks)
-    # Debian's kernel for servers has IPv6 built in. The gateway forwards nothing.
-    seed.setup += ["modprobe ipv6", f"ip route add default via {harness_address(topology, uplink)}"]
-    # A server has a watchdog. On UML the first one is UML's own, which resets nothing, and the last is softdog.
-    seed.setup.append("modprobe softdog; for w in /dev/watchdog[0-9]*; do ln -sfn $w /dev/watchdog; done")
+    units = result.started_units.get(node, ()) if result else ()
+    if topology.has_cloud_image(node):
+        seed.late.append("until systemctl -q is-active multi-user.target; do sleep 1; done")
+        seed.late += [shlex.join(["systemctl", "start", *units])] if units else []
+    else:
+        # Debian's kernel for servers has IPv6 built in. The gateway forwards nothing.
+        seed.setup += ["modprobe ipv6", f"ip route add default via {harness_address(topology, uplink(topology, node))}"]
+        # A server has a watchdog. On UML the first one is UML's own, which resets nothing, and the last is softdog.
+        seed.setup.append("modprobe softdog; for w in /dev/watchdog[0-9]*; do ln -sfn $w /dev/watchdog; done")
+        add_usual_boot(seed, units)
     if node in topology.cluster_nodes:
         for path, disk in topology.provision.devices.items():
             seed.setup.append(f"mkdir -p {Path(path).parent}; ln -sfn {provided_devices(topology)[disk]} {path}")
-    add_usual_boot(seed, result.started_units.get(node, ()) if result else ())
     seed.keeps_existing_files = result is not None
     if result is None:  # nothing is observed yet
         seed.units.remove("fenceline-agent.service")

@@ -8,6 +8,7 @@ the host, for ``fenceline reap``.
 from __future__ import annotations
 
 import contextlib
+import json
 import secrets
 from dataclasses import dataclass
 from pathlib import Path
@@ -20,6 +21,7 @@ from fenceline.bring_up.guests import Guests, changed_versions
 from fenceline.bring_up.snapshots import SavedState, Snapshot, configuration_hash
 from fenceline.cluster.agents import Agents
 from fenceline.cluster.cluster import Cluster
+from fenceline.cluster.cold_start import ColdStart
 from fenceline.core.disk_space import is_caused_by_full_disk
 from fenceline.core.errors import ClusterError, FencelineError, HostError, MachineError
 from fenceline.core.masking import KnownSecrets
@@ -78,6 +80,17 @@ class ClusterOptions:
     debs: tuple[str, ...] = ()
     time_scale: float | None = None
     root_disks: Path | None = None
+
+
+def _with_password(topology: Topology, password: str) -> Topology:
+    """Return ``topology`` with the discovered ``password`` in each login that has none."""
+    if not password:
+        return topology
+    raw = json.loads(topology.model_dump_json())
+    for resource in (resource for service in raw["services"].values() for resource in service["group"]):
+        if "login" in resource:
+            resource["login"]["password"] = resource["login"]["password"] or password
+    return Topology.model_validate(raw)
 
 
 class ProvisionedCluster(Cluster):
@@ -205,6 +218,7 @@ class ProvisionedCluster(Cluster):
         self._undo.callback(self.bmcs.close)
         if VIRSH in topology.fencing.devices:
             self._serve_fence_virsh()
+        topology = _with_password(topology, self._result.password if self._result else "")
         self.client = ClientObserver(self.fabric, topology, self.log, self.loop)
         self.routed_client = RoutedClientObserver(self.router, topology, self.log, self.loop)
         wire = WireObserver(self.fabric, topology, self.log, self.loop)
@@ -213,7 +227,7 @@ class ProvisionedCluster(Cluster):
         self._undo.callback(self._stop_capture)
         first_record = self._saved.next_record if self._saved else 1
         self.append_client = AppendClient(self.fabric, topology, self.log, self.loop, first_record, self)
-        self.register_clients = RegisterClients(self.fabric, topology, self.log)
+        self.register_clients = RegisterClients(self.fabric, topology, self.log, self)
         host = HostObserver(lambda: {node: machine.processes() for node, machine in self.machines.items()}, self.log)
         for observer in (
             self.client,
@@ -223,6 +237,7 @@ class ProvisionedCluster(Cluster):
             self.append_client,
             self.register_clients,
             host,
+            ColdStart(self),
         ):
             observer.start()
             self._undo.callback(observer.stop)

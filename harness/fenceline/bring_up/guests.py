@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from collections.abc import Callable, Collection, Iterator, Sequence
 
-from fenceline.applications.tables import has_database
 from fenceline.bring_up.cached_disks import provisioned_images
 from fenceline.core.errors import ClusterError
 from fenceline.core.progress import LineWriter, Progress
@@ -72,18 +71,12 @@ class Guests:
         )
 
     def check(self, topology: Topology, driver: str) -> None:
-        """Raise ClusterError if ``driver`` cannot boot these images, or the topology cannot use them."""
-        custom_nodes = [node for node, image in self.images.items() if image.boots_itself]
-        if custom_nodes and not isinstance(DRIVERS.find(driver), BootsDisks):
+        """Raise ClusterError if ``driver`` cannot provide the machines of ``topology``."""
+        needs = {f"{node} has a guest.image": image.boots_itself for node, image in self.images.items()}
+        needs |= {f"{node} has {settings.cpus} CPUs": settings.cpus > 1 for node, settings in topology.nodes.items()}
+        if any(needs.values()) and not isinstance(DRIVERS.find(driver), BootsDisks):
             options = " or ".join(f"--driver={name}" for name in kinds_with(BootsDisks))
-            raise ClusterError(
-                f"{custom_nodes[0]} uses your own disk image (guest.image), which boots only with {options}"
-            )
-        if custom_nodes and has_database(topology):
-            raise ClusterError(
-                f"{custom_nodes[0]} uses your own disk image (guest.image), but a database's tables can only be "
-                "created with Fenceline's guest image"
-            )
+            raise ClusterError(f"{next(filter(needs.get, needs))}, which works only with {options}")
 
     def all_images(self) -> Iterator[GuestImage]:
         """Yield each distinct image that a node has or may be upgraded to."""

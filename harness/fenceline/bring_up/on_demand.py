@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import json
 import re
 import signal
 import subprocess
@@ -14,10 +15,16 @@ from fenceline.core.interrupts import uninterrupted
 from fenceline.core.progress import LineWriter
 from fenceline.core.trust import ALLOW_EXECUTABLE
 from fenceline.host import process, rootless
+from fenceline.model.host_access import provisioning_rights
 from fenceline.model.topology import Topology
 
 #: The message of each key whose provisioning has failed in this process. A further scenario does not try again.
 _failures: dict[str, str] = {}
+#: The start of the line with which the other process reports a failure, and waits.
+QUESTION = "\0failed "
+#: Takes the message of a failure and the path of the machines' ssh_config. Returns the blank topology to go on with on
+#: the same machines, or None to give up.
+Ask = Callable[[str, str], Topology | None]
 
 
 class ProvisionError(FencelineError):
@@ -40,8 +47,8 @@ def provisioned(load: Callable[[], Topology], progress: LineWriter) -> Topology:
     return topology
 
 
-def run_provision(blank: Topology, progress: LineWriter, force: bool = False) -> None:
-    """Provision the machines of ``blank``. With ``force``, replace a cached result.
+def run_provision(blank: Topology, progress: LineWriter, force: bool = False, ask: Ask | None = None) -> None:
+    """Provision the machines of ``blank``. With ``force``, replace a cached result. ``ask`` gets each failure.
 
     That takes another process, which runs in real time and, for an ordinary user, in its own user namespace.
 
@@ -52,8 +59,9 @@ def run_provision(blank: Topology, progress: LineWriter, force: bool = False) ->
     key = blank.provision.key
     if key is None:
         raise ProvisionError(
-            f"provision.ansible: {blank.provision.program} runs on the host with all of your rights, and the topology "
-            f"{blank.name} is not in your project: read both, and if you trust them, give {ALLOW_EXECUTABLE.usage}"
+            f"{', '.join(provisioning_rights(blank))}: this has all of your rights on the host or its network, and the "
+            f"topology {blank.name} is not in your project: read it and {blank.provision.program}, and if you trust "
+            f"them, give {ALLOW_EXECUTABLE.usage}"
         )
     if key in _failures:
         raise ProvisionError(_failures[key])
@@ -62,23 +70,28 @@ def run_provision(blank: Topology, progress: LineWriter, force: bool = False) ->
     with tempfile.NamedTemporaryFile("w", prefix="fenceline-", suffix=".json") as file:
         file.write(blank.model_dump_json())
         file.flush()
-        status, message = _run([sys.executable, "-Pm", "fenceline.provision", file.name, *["force"] * force], progress)
+        options = ["force"] * force + ["ask"] * bool(ask)
+        status, message = _run([sys.executable, "-Pm", "fenceline.provision", file.name, *options], progress, ask)
     if status:
         _failures[key] = message.strip() or f"the provisioning of {blank.name} ended with exit status {status}"
         raise ProvisionError(_failures[key])
 
 
-def _run(command: list[str], progress: LineWriter) -> tuple[int, str]:
+def _run(command: list[str], progress: LineWriter, ask: Ask | None) -> tuple[int, str]:
     """Run ``command`` with its standard error as progress. Return its exit status and its standard output."""
     with (
         tempfile.TemporaryFile("w+") as output,
         subprocess.Popen(
-            command, stdin=subprocess.DEVNULL, stdout=output, stderr=subprocess.PIPE, text=True, start_new_session=True
+            command, stdin=subprocess.PIPE, stdout=output, stderr=subprocess.PIPE, text=True, start_new_session=True
         ) as child,
     ):
         assert child.stderr is not None
         try:
             for line in child.stderr:
+                if ask and line.startswith(QUESTION):
+                    blank = ask(*json.loads(line.removeprefix(QUESTION)))
+                    print(blank.model_dump_json() if blank else "", file=child.stdin, flush=True)
+                    continue
                 progress(re.sub(r"^\[ *[\d.]+ s\] ", "", line.rstrip("\n")))  # the caller has its own clock
         except BaseException:
             with uninterrupted():

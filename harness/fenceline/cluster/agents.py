@@ -35,6 +35,10 @@ class Agents:
         """Return the last quorum report of ``node``, {quorate, members}, or None if there is none."""
         return self._observers[node].current.get(("quorum",))
 
+    def leaders(self) -> list[str]:
+        """Return the nodes on which the stack's ``leader_command`` last succeeded."""
+        return [node for node, each in self._observers.items() if each.current.get(("leader",), {}).get("present")]
+
     def drbd_of(self, node: str, resource: str) -> dict:
         """Return the last DRBD state of ``resource`` on ``node``, or {} if there is none.
 

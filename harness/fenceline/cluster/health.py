@@ -28,11 +28,13 @@ def health_problems(cluster: ClusterHandle) -> list[str]:
         problems += [f"the fault {active.fault.name} is still active" for active in cluster.faults.blocking_recovery]
     if problems:
         return problems
-    problems += _membership_problems(cluster)
+    problems += _membership_problems(cluster) if cluster.topology.stack.is_known else []
     if problems:
         return problems
     try:
         state = cluster.state()
+        if cluster.topology.stack.leader_command and (leaders := cluster.agents.leaders()) != [state.coordinator]:
+            problems.append(f"{' and '.join(leaders)} all lead" if len(leaders) > 1 else "no member is the leader")
         problems += state_problems(cluster, state)
         # a node that has just resumed does not know yet about the fencing that another node has requested
         for node in sorted(_nodes_that_requested_fencing(cluster) - {state.seen_by}):
@@ -43,7 +45,8 @@ def health_problems(cluster: ClusterHandle) -> list[str]:
         return [error.message]
     # services without an address or an application are not probed
     problems += [
-        f"{name} does not answer on {'every node' if service.active == 'all' else 'its VIP'}"
+        f"{name} does not answer on "
+        + ("every node" if service.active == "all" else " or ".join(service.endpoints) or "its VIP")
         for name, service in cluster.topology.services.items()
         if serves_clients(service) and not cluster.services.is_answering(name)
     ]

@@ -7,6 +7,7 @@ from typing import Any
 
 from fenceline.core.errors import ClusterError, ClusterSilent, FencelineError, Timeout
 from fenceline.core.wait import Deadline
+from fenceline.judge.timeline.requests import is_relayed
 from fenceline.model.event import good_reply
 
 #: Seconds that the cluster may take to report where a service runs. This and the next two scale up under emulation.
@@ -87,15 +88,18 @@ class Services:
     def serving(self, service: str) -> str:
         """Return the node that serves ``service`` now, as seen from outside.
 
-        This is the node that answers the next probe. If a real server answers, or the reply names no node, it is the
-        node with the VIP. If neither identifies a single node, the cluster's own view decides.
+        This is the leader, or else the node that answers the next probe. If a real server answers, or the reply names
+        no node, it is the node with the VIP. If neither identifies a single node, the cluster's own view decides.
 
         Raises:
             ClusterError: If no node serves, and the cluster reports that the service runs nowhere.
         """
         cluster = self._cluster
         settings = cluster.topology.services[service]
-        if service not in cluster.client.services or settings.active == "all":
+        is_led = cluster.topology.stack.leader_command
+        if is_led and len(leaders := list(filter(cluster.is_running, cluster.agents.leaders()))) == 1:
+            return leaders[0]
+        if is_led or service not in cluster.client.services or settings.active == "all":
             return self.owner(service)
         since_ns = cluster.clock.now_ns()
         try:
@@ -137,7 +141,7 @@ class Services:
         """
         cluster = self._cluster
         settings = cluster.topology.services[service]
-        if service not in cluster.client.services or settings.real_servers or settings.active == "all":
+        if service not in cluster.client.services or is_relayed(cluster.topology, service) or settings.active == "all":
             return False
         since_ns = cluster.clock.now_ns()
         try:

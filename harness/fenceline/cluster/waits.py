@@ -149,7 +149,7 @@ class Waits:
                 if is_hopeless():
                     break
             else:
-                addresses = ", ".join(target.address for target in cluster.client.targets_of(service))
+                addresses = ", ".join(" or ".join(each.addresses) for each in cluster.client.targets_of(service))
                 cluster.progress(f"{service} answers on {addresses} after {deadline.elapsed_s:.1f} s")
         while True:
             problems = cluster.problems()

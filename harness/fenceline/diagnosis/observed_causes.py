@@ -10,7 +10,7 @@ from fenceline.diagnosis.base import Cause, Diagnosis, Wait
 from fenceline.judge.timeline.history import first, times_of
 from fenceline.judge.timeline.intervals import Ended, Span
 from fenceline.judge.timeline.node_states import OFF
-from fenceline.judge.timeline.resources import resource_keys
+from fenceline.judge.timeline.resources import LEADER, resource_keys
 from fenceline.model.event import Request, events_of
 
 #: Settings of databases and file systems with which a write is acknowledged before it is on the disk.
@@ -32,6 +32,9 @@ class ObservedCauses(Diagnosis):
                     record.span,
                     Cause("no-node-could-serve", f"no node could serve because of {failure.fault_name(record)}"),
                 )
+        if self.topology.stack.leader_command:
+            yield from self._waits_for_leader()
+            return
         keys = resource_keys(self.topology.services[failure.service])
         for node in self.topology.service_nodes:
             held = [interval for interval in self.history.held_any(keys, node) if interval.key[0] == "address"]
@@ -49,6 +52,19 @@ class ObservedCauses(Diagnosis):
                 if last.ended is Ended.RELEASED and abs(last.span.end_ns - failure.outage.start_ns) < SECOND:
                     text = f"no node had {key[1]}, which had vanished from {last.node}"
                     yield Wait(Span(last.span.end_ns), Cause("address-vanished", text))
+
+    def _waits_for_leader(self) -> Iterator[Wait]:
+        failure, leaders = self.failure, self.history.while_running(self.history.held(LEADER))
+        units = self.topology.stack.member_units(self.topology)
+        for span in times_of(leaders).complement() & failure.downtime:
+            said = next(
+                filter(None, (failure.complaint(span, node, units) for node in self.topology.cluster_nodes)), ""
+            )
+            yield Wait(span, Cause("no-leader", f"no member was the leader{said}"))
+        for held in leaders:
+            for span in times_of([held]) & failure.downtime:
+                text = f"{held.node} was the leader, but requests failed{self._error(span)}"
+                yield Wait(span, Cause("requests-failed", text))
 
     def _error(self, span: Span) -> str:
         requests = events_of(Request, self.history.events_of("reply", "append"))
@@ -71,7 +87,7 @@ class ObservedCauses(Diagnosis):
                 yield unflushed(held.node, str(setting), "its process ended")
 
     def why_not_recovered(self) -> Iterator[Cause]:
-        failure, units = self.failure, self.topology.stack.units(self.topology)
+        failure, units = self.failure, self.topology.stack.member_units(self.topology)
         if (absent := self.absent_node()) is None:
             for line in failure.logged(rf"^Failed to start (?:{'|'.join(map(re.escape, units))})\b")[-1:]:
                 said = failure.complaint(Span(failure.span.start_ns, line.t_ns), line.node, units)

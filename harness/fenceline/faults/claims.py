@@ -108,7 +108,9 @@ def interface_claim(node: str, network: str) -> Claim:
 
 def software_units(topology: Topology, node: str) -> list[UnitOf]:
     """Return the units of a node's cluster software, in start order."""
-    names = topology.stack.remote_units if node in topology.nodes_with("remote") else topology.stack.units(topology)
+    names = (
+        topology.stack.remote_units if node in topology.nodes_with("remote") else topology.stack.member_units(topology)
+    )
     return [UnitOf(node, name) for name in names]
 
 

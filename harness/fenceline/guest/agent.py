@@ -16,13 +16,15 @@ Usage: agent.py [CONFIG], where CONFIG is a JSON file (default /etc/fenceline/ag
      "lines": {"unclean": ["/var/log/pacemaker/pacemaker.log", "node (?P<target>\S+) will be fenced: (?P<why>.+)"]},
      "keys": {"disks": {"www": "/sys/kernel/config/target/core/iblock_0/www/pr"},
               "initiators": {"iqn.2026-01.io.fenceline:web:node1": "node1"}},
+     "leader": "curl -fs http://127.0.0.1:8008/primary",
      "membership": {"kind": "pacemaker", "self": "rs-01", "nodes": ["rs-01", "rs-02"]}}
 
 Without a "device", the agent uses the serial line that the machine's driver provides.
 
 The kernel or Corosync pushes changes of mounts, addresses, quorum and DRBD states. Listening ports and, on the target,
 persistent reservation keys are polled every 100 ms. The patterns in "lines" and DRBD's out-of-sync count are polled
-every 250 ms. If the kernel signals changes of its listening sockets, ports are polled only after such a signal.
+every 250 ms, and the command "leader" every 500 ms. If the kernel signals changes of its listening sockets,
+ports are polled only after such a signal.
 
 The "logs" are streamed as they are written, so that the last lines of a node that is fenced survive. With
 "journal", they include the journal. With "from_boot", that and the kernel log are read from their first line.
@@ -50,6 +52,7 @@ CONFIG = "/etc/fenceline/agent.json"
 LISTENERS_FILE = "/sys/kernel/tcp_listeners"  # exists only in virtual time (kernel patch 0017)
 TICK_S = 0.250
 PORT_POLL_S = 0.100
+LEADER_POLL_S, LEADER_TIMEOUT_S = 0.5, 3
 SYSFS, DEVICES = "/sys", "/dev"
 #: (offset of the magic number, the magic number, offset of the UUID) in the superblocks of ext2/3/4, XFS and Btrfs.
 SUPERBLOCKS = ((0x438, b"\x53\xef", 0x468), (0, b"XFSB", 32), (0x10040, b"_BHRfS_M", 0x10020))
@@ -581,6 +584,21 @@ class FilesystemWatch:
         self._report()
 
 
+def watch_leader(command, report):
+    """Run the shell ``command`` again and again, and ``report`` the data of each change of its success."""
+    import subprocess  # slow to import
+
+    limited = ["timeout", "--signal=KILL", str(LEADER_TIMEOUT_S), "sh", "-c", command]
+    leads, previous_start = None, time.monotonic()
+    while True:
+        start = time.monotonic()
+        present = subprocess.call(limited, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL) == 0
+        if present != leads:
+            report({"present": present, "late_s": round(time.monotonic() - previous_start, 3)})
+        leads, previous_start = present, start
+        time.sleep(LEADER_POLL_S)
+
+
 class Agent:
     """Watches one node according to ``config``, and writes its reports to ``fd``."""
 
@@ -623,6 +641,10 @@ class Agent:
             from membership import watch  # type: ignore[import-not-found]
 
             watch(config["membership"], self._quorum_from_thread).start()
+        self.leader = None
+        if config.get("leader"):
+            arguments = config["leader"], lambda data: self._call_from_thread(self._report_leader, data)
+            threading.Thread(target=watch_leader, args=arguments, daemon=True).start()
         self.machines = {
             name: {**settings, "present": False} for name, settings in (config.get("machines") or {}).items()
         }
@@ -637,7 +659,7 @@ class Agent:
         if config.get("drbd"):
             from drbdwatch import DrbdState, DrbdWatch  # type: ignore[import-not-found]
 
-            self.drbd = DrbdState(config["drbd"])
+            self.drbd = DrbdState(config["drbd"], (config.get("membership") or {}).get("nodes"))
             DrbdWatch(lambda line: self._call_from_thread(self._report_drbd, line)).start()
 
     def report_all(self):
@@ -661,6 +683,8 @@ class Agent:
             self.out.put("unclean.watch", {})
         if self.quorum is not None:
             self.out.put("quorum", self.quorum)
+        if self.leader is not None:
+            self.out.put("leader", self.leader)
         if self.drbd is not None:
             for kind, data in self.drbd.snapshot():
                 self.out.put(kind, data)
@@ -914,6 +938,10 @@ class Agent:
         self._pending.append(call)
         with contextlib.suppress(BlockingIOError):
             os.write(self._wake_out, b"x")
+
+    def _report_leader(self, data):
+        self.leader = data
+        self.out.put("leader", data)
 
     def _quorum_from_thread(self, state, problem):
         self._call_from_thread(self._report_quorum, state, problem)

@@ -65,21 +65,16 @@ def create_seed_disk(
     """
     seed = SeedDisk()
     seed.add("/etc/hostname", node + "\n")
-    seed.add("/etc/hosts", _etc_hosts(topology))
+    seed.add("/etc/hosts", etc_hosts(topology))
     seed.add("/root/.ssh/authorized_keys", login_key.public + "\n", 0o600)
     seed.add("/etc/ssh/ssh_host_ed25519_key", host_key.private, 0o600)
     seed.add("/etc/ssh/ssh_host_ed25519_key.pub", host_key.public + "\n")
-    seed.add("/usr/lib/fenceline/agent.py", AGENT.read_text(), 0o755)
-    if topology.stack.membership is not None:
-        seed.add("/usr/lib/fenceline/membership.py", topology.stack.membership.read_text())
-    seed.add("/etc/fenceline/agent.json", json.dumps({**agent_settings(topology, node), **extra_agent_settings}))
     seed.setup += [f"hostname {node}", "chmod 700 /root /root/.ssh", _ALLOW_SERVICE_STARTS]
     # pvpanic reports a guest's panic to QEMU at once. User-Mode Linux, whose root disk is /dev/ubda, does not need it.
     seed.setup.append("[ -e /dev/ubda ] || modprobe -q pvpanic-mmio")
     seed.setup += _network_commands(topology, node)
-    seed.units += ["ssh.service", "fenceline-agent.service"]
-    # The agent starts at the same time as the cluster software, and must know where this boot's lines begin.
-    seed.setup.append(f"wc -c /dev/null {shlex.join(_log_files(topology, node))} >{_LOG_SIZES_FILE} 2>/dev/null || :")
+    seed.units.append("ssh.service")
+    add_agent(topology, node, seed, extra_agent_settings)
     # The agent reads the journal from the kernel log, which needs no further process.
     seed.add("/etc/systemd/journald.conf.d/forward.conf", "[Journal]\nForwardToKMsg=yes\nMaxLevelKMsg=info\n")
     if topology.journal == "persistent":
@@ -87,6 +82,17 @@ def create_seed_disk(
         # journald writes to memory until it is flushed.
         seed.units.append("systemd-journal-flush.service")
     return seed
+
+
+def add_agent(topology: Topology, node: str, seed: SeedDisk, extra_settings: Mapping[str, Any]) -> None:
+    """Add the guest agent of ``node`` to ``seed``, with ``extra_settings`` merged into its configuration."""
+    seed.add("/usr/lib/fenceline/agent.py", AGENT.read_text(), 0o755)
+    if topology.stack.membership is not None:
+        seed.add("/usr/lib/fenceline/membership.py", topology.stack.membership.read_text())
+    seed.add("/etc/fenceline/agent.json", json.dumps({**agent_settings(topology, node), **extra_settings}))
+    seed.units.append("fenceline-agent.service")
+    # The agent starts at the same time as the cluster software, and must know where this boot's lines begin.
+    seed.setup.append(f"wc -c /dev/null {shlex.join(_log_files(topology, node))} >{_LOG_SIZES_FILE} 2>/dev/null || :")
 
 
 def add_usual_boot(seed: SeedDisk, units: Sequence[str] = ()) -> None:
@@ -112,7 +118,8 @@ def add_rc_local(seed: SeedDisk, lines: Sequence[str]) -> None:
         seed.late.append("bash /etc/fenceline/rc.local")
 
 
-def _etc_hosts(topology: Topology) -> str:
+def etc_hosts(topology: Topology) -> str:
+    """Return the text of /etc/hosts. Its first line is that of localhost."""
     # A cluster node's name resolves to its heartbeat address, as cluster software expects. Other names resolve to the
     # management address.
     lines = ["127.0.0.1 localhost"]
@@ -178,6 +185,7 @@ def agent_settings(topology: Topology, node: str) -> dict:
         "logs": {
             "files": _log_files(topology, node),
             "kernel": True,
+            **({"journal": True} if topology.has_cloud_image(node) else {}),
             "omitted": log_format.omitted,
             "saved_files": dict(log_format.saved_files) if is_member else {},
         },
@@ -190,7 +198,7 @@ def agent_settings(topology: Topology, node: str) -> dict:
         }
         if is_member and topology.stack.membership is not None
         else None,
-    }
+    } | ({"leader": topology.stack.leader_command} if is_member and topology.stack.leader_command else {})
 
 
 def _log_files(topology: Topology, node: str) -> list[str]:

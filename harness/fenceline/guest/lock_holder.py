@@ -85,7 +85,8 @@ def main():
     service, mountpoint = sys.argv[1:]
     holder = LockHolder(mountpoint)
     while True:
-        if report := holder.check():
+        report = holder.check()
+        if report:
             os.write(1, f"{service} {report}\n".encode())
         time.sleep(CHECK_INTERVAL_S)
 

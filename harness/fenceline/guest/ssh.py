@@ -116,8 +116,9 @@ class Session:
         key: KeyPair,
         host_key: KeyPair,
         clock: Clock = HOST_CLOCK,
+        user: str = "root",
     ) -> None:
-        self.node = node
+        self.node, self._user = node, user
         self._clock = clock
         self._connect = connect
         self._host_key = host_key.public.split()[1]
@@ -246,7 +247,7 @@ class Session:
             transport.start_client(timeout=remaining_s)
             if transport.get_remote_server_key().get_base64() != self._host_key:
                 raise MachineError(f"{self.node}: the guest's SSH host key is not the one of this run")
-            transport.auth_publickey("root", self._key)
+            transport.auth_publickey(self._user, self._key)
             transport.set_keepalive(round(2 * self._clock.time_scale))
             return transport
         except (paramiko.SSHException, EOFError, OSError) as error:

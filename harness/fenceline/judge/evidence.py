@@ -23,7 +23,7 @@ from fenceline.judge.timeline.history import History, first
 from fenceline.judge.timeline.host_load import computations, hidden_stalls, starvation_remark
 from fenceline.judge.timeline.intervals import FOREVER, Interval, IntervalSet, Span, to_ns
 from fenceline.judge.timeline.requests import DIRECT, SLOW_NS, client_stalls, requests_of
-from fenceline.judge.timeline.resources import serves_clients, vip_key
+from fenceline.judge.timeline.resources import owner_key, serves_clients
 from fenceline.model.event import (
     AWAITED,
     Declaration,
@@ -39,7 +39,7 @@ from fenceline.model.event import (
     is_self_shutdown,
 )
 from fenceline.model.probes import describe_probe
-from fenceline.model.topology import Service, Topology
+from fenceline.model.topology import Topology
 from fenceline.model.verdict import CheckResult, Verdict
 
 #: A pause of the client's probes up to this length is always tolerated.
@@ -123,13 +123,14 @@ def _judge_subject(history: History, tally: Tally) -> None:
             lack = "a probe in attach.yaml" if history.topology.attached else lack
             reason = f"no client can probe {ready.service}, because it lacks {lack}: nothing shows that it works"
             tally.add(Verdict.INVALID, ready.t_ns, reason, ready)
-        elif active and (owners := _vip_owners(history, service, ready.t_ns)) and active not in owners:
-            reason = f"the steps call {active} the active node, but {owners[0]} had the VIP of {ready.service}"
+        elif active and (owners := _owners(history, str(ready.service), ready.t_ns)) and active not in owners:
+            role = "was the leader" if history.topology.stack.leader_command else "had the VIP"
+            reason = f"the steps call {active} the active node, but {owners[0]} {role} of {ready.service}"
             tally.add(Verdict.INVALID, ready.t_ns, reason, ready)
 
 
-def _vip_owners(history: History, service: Service, at_ns: int) -> list[str]:
-    return [held.node for held in history.held(vip_key(service)) if held.possible.holds_at(at_ns)]
+def _owners(history: History, service: str, at_ns: int) -> list[str]:
+    return [held.node for held in history.held(owner_key(history.topology, service)) if held.possible.holds_at(at_ns)]
 
 
 def _judge_faults(history: History, tally: Tally) -> None:
@@ -217,7 +218,9 @@ def _judge_senders(history: History, tally: Tally, name: str, requests: list[Req
     if service.active == "one" and holders and not service.client:
         able = _widened(history.while_running(holders))
     else:
-        able = IntervalSet(chain(*(running[node] for node in service.real_servers or topology.service_nodes)))
+        able = IntervalSet(
+            chain(*(running[node] for node in service.real_servers or service.endpoints or topology.service_nodes))
+        )
     foreign = [
         reply
         for reply in requests

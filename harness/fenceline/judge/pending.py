@@ -31,8 +31,8 @@ from fenceline.judge.timeline.intervals import FOREVER, Ended, Span, to_ns
 from fenceline.judge.timeline.node_states import OFF, ON
 from fenceline.judge.timeline.outages import ownership_outages, service_outages
 from fenceline.judge.timeline.ownership import owner_at, ownership_intervals
-from fenceline.judge.timeline.requests import DIRECT, availability_requests, is_lost
-from fenceline.judge.timeline.resources import serves_clients, vip_key
+from fenceline.judge.timeline.requests import DIRECT, availability_requests, is_lost, is_relayed
+from fenceline.judge.timeline.resources import keys_on_every_member, owner_key, serves_clients
 from fenceline.model.event import (
     AgentStart,
     Cleanup,
@@ -77,7 +77,7 @@ _LONGEST_STOP_NS = 300 * SECOND
 #: The events that may open or close a pending item, apart from successful replies to clients.
 _RELEVANT_KINDS = (
     *("power.", "bmc.", "scsi.key", "agent.start", "fault.healed"),
-    *("quorum", "mount", "address", "arp.sent", "listen", "drbd.role", "drbd.disk"),
+    *("quorum", "mount", "address", "arp.sent", "listen", "leader", "drbd.role", "drbd.disk"),
 )
 
 
@@ -327,7 +327,8 @@ def _returning_members(history: History) -> Iterator[PendingItem]:
     """Yield the members that a past fault had taken out, and that have no quorum yet."""
     topology, now_ns, impact = history.topology, history.log_end_ns, _remaining_impact(history)
     return_ns = to_ns(topology.timing.boot_s + _BOOT_S + topology.stack.election_s)
-    quorate = {held.node for held in history.quorate() if held.ended is Ended.OPEN}
+    signs = history.quorate() if topology.stack.is_known else history.held_any(keys_on_every_member(topology))
+    quorate = {held.node for held in signs if held.ended is Ended.OPEN}
     for (_, record), node in product(_injected_faults(history), topology.cluster_nodes):
         stays_off = topology.fencing.action == "off" and history.power_at(node, now_ns) == OFF
         may_return = node in _taken_out(topology, record.impact) - _taken_out(topology, impact) and not stays_off
@@ -421,9 +422,8 @@ def _recent_stops(history: History) -> Iterator[PendingItem]:
 
 def _owner(history: History, name: str, ns: int) -> str | None:
     """Return the node that served ``name`` just before ``ns``."""
-    service = history.topology.services[name]
-    if service.real_servers:
-        return history.holder(vip_key(service), ns)
+    if is_relayed(history.topology, name):
+        return history.holder(owner_key(history.topology, name), ns)
     return first(
         reply.sender for reply in reversed(availability_requests(history, name)) if reply.ok and reply.t_ns <= ns
     )
@@ -431,7 +431,7 @@ def _owner(history: History, name: str, ns: int) -> str | None:
 
 def _is_answered(history: History, name: str, since_ns: int, unavailable: Collection[str]) -> bool:
     """Return whether an eligible node has answered a request that was sent after ``since_ns``."""
-    if history.topology.services[name].real_servers and _owner(history, name, history.log_end_ns) in (
+    if is_relayed(history.topology, name) and _owner(history, name, history.log_end_ns) in (
         None,
         *unavailable,
     ):

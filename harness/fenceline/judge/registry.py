@@ -39,6 +39,7 @@ class Invariant:
         may_be_vacuous: The step passes if the check is N/A, because "it never happened" is what the step asks for.
         evidence: What the check must see. In a run that cannot collect it, the result is "not observable" or FAIL.
         applies_widely: It concerns nearly every cluster, so missing evidence is reported even if the check is N/A.
+        needs_known_stack: It judges the decisions of the cluster software, so it is N/A for a declared one.
         harm: What a violation means, if the explanation of a run can trace it.
     """
 
@@ -55,6 +56,7 @@ class Invariant:
     evidence: tuple[Evidence, ...] = ()
     applies_widely: bool = False
     harm: Harm | None = None
+    needs_known_stack: bool = False
 
 
 #: All invariants, by name.
@@ -75,6 +77,7 @@ def invariant(
     evidence: tuple[Evidence, ...] = (),
     applies_widely: bool = False,
     harm: Harm | None = None,
+    needs_known_stack: bool = False,
 ) -> Callable[[Check], Check]:
     """Return a decorator that registers a check function as the invariant ``name``.
 
@@ -86,7 +89,7 @@ def invariant(
 
     def register(check: Check) -> Check:
         options = safety, step_text, needs, needs_status, needs_healing, may_be_vacuous, evidence, applies_widely
-        INVARIANTS.register(name, Invariant(name, check, order, violated_when, *options, harm))
+        INVARIANTS.register(name, Invariant(name, check, order, violated_when, *options, harm, needs_known_stack))
         return check
 
     return register

@@ -148,7 +148,7 @@ class TakesSnapshots(Protocol):
 
 @runtime_checkable
 class BootsDisks(Protocol):
-    """A kind whose machines can boot a user-supplied disk with the kernel on that disk."""
+    """A kind whose machines are like a PC: they can boot a cloud image, have several CPUs, and write a root disk."""
 
     boots_disks: bool
 

@@ -52,6 +52,8 @@ class MachineSpec:
         image: Its guest image, if that differs from the one in the driver's context.
         is_storage_host: Whether it serves disks, which is done inside its kernel.
         root_disk: A raw copy of its image that it writes to, instead of an overlay. See ``kinds.WritesRootDisks``.
+        cpus: The number of its CPUs. More than one needs ``kinds.BootsDisks``.
+        cloud_seed: For a cloud image: cloud-init's NoCloud disk, which becomes its last one.
     """
 
     name: str
@@ -65,6 +67,8 @@ class MachineSpec:
     image: GuestImage | None = None
     is_storage_host: bool = False
     root_disk: Path | None = None
+    cpus: int = 1
+    cloud_seed: Path | None = None
 
 
 class Session(Protocol):

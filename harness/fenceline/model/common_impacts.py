@@ -166,6 +166,8 @@ def daemon_failed(topology: Topology, node: str, daemon: str) -> Impact:
 
 def application_failed(topology: Topology, node: str, service: str) -> Impact:
     """Return the impact of a dead or hung application. A stack that only moves addresses never restarts it."""
+    if not topology.stack.is_known:  # the application is the cluster software
+        return Impact(disturbed=frozenset({service})) | machine_lost(topology, node)
     stays_down = {(service, node)} if topology.stack.moves_addresses_only else set()
     return Impact(disturbed=frozenset({service}), ineligible_for=frozenset(stays_down))
 

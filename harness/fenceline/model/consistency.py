@@ -66,15 +66,20 @@ def _provision_problems(topology: TopologyFields) -> Iterator[str]:
     if provision is None:
         if topology.stack.provisioned:
             yield "stack.provisioned: only Fenceline sets this field: remove it"
+        if any(guest and guest.image for guest in (topology.guest, *(node.guest for node in topology.nodes.values()))):
+            yield "guest.image: Fenceline writes no cluster configuration into an image: add provision, with a playbook"
+        for name in (name for name, node in topology.nodes.items() if node.disk):
+            yield f"nodes.{name}.disk: is for a topology with provision: remove it"
         return
     if not topology.stack.provisioned or topology.stack.config_folder:
         yield "stack: with provision, it only describes the cluster: remove config and provisioned"
     if not topology.networks_with("service"):
         yield "networks: provision needs a network with the role service"
-    if topology.upgrade or any(
-        guest and guest.image for guest in (topology.guest, *(n.guest for n in topology.nodes.values()))
-    ):
-        yield "provision: cannot be combined with upgrade or guest.image"
+    if topology.upgrade:
+        yield "provision: cannot be combined with upgrade"
+    if any(map(topology.has_cloud_image, topology.nodes)):
+        for name in (name for name, network in topology.networks.items() if network.bond):
+            yield f"networks.{name}.bond: is not supported with guest.image"
     for group, nodes in provision.groups.items():
         for node in (node for node in nodes if node not in topology.provisioned_nodes):
             yield f"provision.groups.{group}: there is no {node!r}; there are {', '.join(topology.provisioned_nodes)}"

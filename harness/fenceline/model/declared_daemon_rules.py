@@ -72,6 +72,8 @@ def _agent_problems(topology: TopologyFields, path: str, service: Service, resou
         problems.append(f"{path}.probe: not allowed, because this service is probed through {service.client.node}")
     if resource.parameters and not resource.agent.startswith("ocf:"):
         problems.append(f"{path}.parameters: only OCF agents take parameters; configure {resource.agent} with files")
+    if resource.login and next(iter(resource.probe), "") not in DATABASE_PROTOCOLS:
+        problems.append(f"{path}.login: needs one of the probes {', '.join(DATABASE_PROTOCOLS)}")
     if resource.records is not None:
         problems += _records_problems(f"{path}.records", service, resource)
     if resource.unknown_markers:
@@ -80,7 +82,11 @@ def _agent_problems(topology: TopologyFields, path: str, service: Service, resou
             "@port@ and @service@"
         )
     disk = service.filesystem or service.local_disk
-    for marker, value in (("mountpoint", disk), ("address", service.vip), ("port", resource.port)):
+    for marker, value in (
+        ("mountpoint", disk),
+        ("address", service.vip or service.endpoints or None),
+        ("port", resource.port),
+    ):
         if value is None and _mentions(resource, marker):
             problems.append(f"{path}: uses @{marker}@, but the group has none")
     if (
@@ -95,7 +101,7 @@ def _agent_problems(topology: TopologyFields, path: str, service: Service, resou
 def _records_problems(path: str, service: Service, resource: AgentResource) -> list[str]:
     reasons = {
         "must be in the resource that clients probe: the first with a port and a probe": resource is not service.daemon,
-        "needs a vip in the group": service.vip is None,
+        "needs a vip in the group": not service.has_address,
         "excludes active: all": service.active == "all",
         "excludes writable, guarantees and client, which write their own records": bool(
             resource.writable or service.guarantees or service.client
@@ -119,9 +125,15 @@ def _replication_problems(topology: TopologyFields, name: str, service: Service)
             f"{meta_path}.promotable: only a clone has this attribute; make the first resource of the group "
             "{kind: resource, agent: ..., promotable: true}"
         )
+    if service.endpoints and (service.vip or not topology.stack.leader_command):
+        yield f"{path}.endpoints: is for a service without a vip, whose stack has a command for its leader"
+    reachable = [node for network in topology.networks_with("service") for node in topology.nodes_in(network)]
+    for node in (node for node in service.endpoints if node not in reachable):
+        yield f"{path}.endpoints: there is no {node!r} in the service network; there are {', '.join(reachable)}"
     if (guarantees := service.guarantees) is None:
         return
-    if not isinstance(service.daemon, AgentResource) or service.protocol not in DATABASE_PROTOCOLS or not service.vip:
+    is_database = isinstance(service.daemon, AgentResource) and service.protocol in DATABASE_PROTOCOLS
+    if not is_database or not (service.vip or service.endpoints):
         protocols = ", ".join(DATABASE_PROTOCOLS)
         yield f"{path}.guarantees: the group needs a vip, and a {{kind: resource}} with one of the probes {protocols}"
     if guarantees.write_quorum > (copies := len(topology.cluster_nodes) if topology.is_replicated(name) else 1):

@@ -18,6 +18,7 @@ from fenceline.core.errors import FencelineError
 from fenceline.core.registry import Registry
 from fenceline.core.spelling import similar_words
 from fenceline.model.documents import read_mapping
+from fenceline.model.login import Login
 from fenceline.model.project_files import ProjectFiles, with_sources
 from fenceline.model.strict import AbsoluteGuestPath, GuestPath, Mountpoint, Name, SingleLine, Strict
 from fenceline.model.units import Duration, Size
@@ -64,7 +65,7 @@ class Prepare(Strict):
 
 
 class RecordRequest(Strict):
-    """An HTTP request to the service's VIP, or a shell command on the node that has the VIP."""
+    """An HTTP request to the service's VIP or endpoint, or a shell command on the machine that has that address."""
 
     http: Annotated[str, Field(pattern=r"^([A-Z]+ )?/[!-~]*$", max_length=2000)] | None = Field(
         None, description="METHOD /PATH; default method: POST to write, GET to read; any status 2xx is success"
@@ -94,6 +95,11 @@ class Records(Strict):
 
     write: RecordRequest = Field(description="stores @record@, which is a new word each time, such as record00000017")
     read: RecordRequest = Field(description="returns a text that has each stored word once, in any order and format")
+    rpo: Duration = Field(
+        0.0,
+        exclude_if=lambda seconds: not seconds,
+        description="a failover may lose the records of this last period, as with asynchronous replication",
+    )
 
     @model_validator(mode="after")
     def _check_record_marker(self) -> Records:
@@ -170,6 +176,16 @@ class AgentResource(Strict):
     local_disk: LocalDisk | None = Field(None, description="a disk of each member, for its copy of replicated data")
     port: int | None = Field(
         None, ge=1, le=65535, description="the TCP port that it listens on, which shows observers where it runs"
+    )
+    client_port: int | None = Field(
+        None,
+        ge=1,
+        le=65535,
+        exclude_if=lambda port: port is None,
+        description="the port that clients use, if a proxy such as HAProxy is in front; default: port",
+    )
+    login: Login | None = Field(
+        None, exclude_if=lambda login: login is None, description="for a pgsql, mysql or redis probe: the account"
     )
     process: Annotated[str, Field(pattern=r"^[^\s/]{1,15}$")] | None = Field(
         None, description="the process name for pgrep -x; default: the last part of the agent's name"

@@ -428,6 +428,13 @@ class Listen(NodeEvent):
     present: bool
 
 
+@event_type("leader", source="guest")
+class Leader(NodeEvent):
+    """The stack's command began or ceased to say that the node leads."""
+
+    present: bool
+
+
 @event_type("quorum", source="guest")
 class View(NodeEvent):
     """A member's view of the membership ``ring``. ``members`` is empty while its cluster stack is not running."""

@@ -1,9 +1,11 @@
-"""The guest system of a machine: a Debian release with Fenceline's base packages, plus the topology's additions."""
+"""The guest system of a machine: a Debian release with the topology's additions, or a stock cloud image."""
 
 from __future__ import annotations
 
+import hashlib
 from collections.abc import Collection
-from typing import Annotated, Any, Self
+from pathlib import Path
+from typing import Annotated, Any, Literal, Self
 
 from pydantic import BeforeValidator, Field, SerializerFunctionWrapHandler, model_serializer, model_validator
 
@@ -12,6 +14,12 @@ from fenceline.model.release import Release
 from fenceline.model.strict import AbsoluteGuestPath, SingleLine, Strict
 
 Package = Annotated[str, Field(pattern=r"^[a-z0-9][a-z0-9.+-]+$")]
+CLOUD_KEY_PREFIX = "cloud-"
+_IMAGE_FIELDS = ("image", "sha256", "firmware")
+
+
+def _is_url(image: str | None) -> bool:
+    return (image or "").startswith(("http://", "https://"))
 
 
 def _as_sequence(value: object) -> object:
@@ -42,18 +50,43 @@ class Guest(Strict):
     image: SingleLine | None = Field(
         None,
         description=(
-            "your own bootable disk image, qcow2 or raw, instead of all the other fields: see how-to/own-image.md in "
-            "the documentation"
+            "a cloud image, qcow2 or raw, instead of the fields above: a path relative to the topology file, or a URL; "
+            "it needs provision and the driver libvirt: see how-to/cloud-image.md in the documentation"
         ),
     )
+    sha256: Annotated[str, Field(pattern=r"^[0-9a-f]{64}$")] | None = Field(
+        None, description="the checksum of an image that is a URL"
+    )
+    firmware: Literal["uefi", "bios"] = Field("uefi", description="what boots an image")
+
+    @property
+    def is_download(self) -> bool:
+        """Whether its image is a URL."""
+        return _is_url(self.image)
+
+    def image_key(self) -> str:
+        """Return what identifies its image: the checksum, or the file's name, size and time. It is too large to hash.
+
+        Raises:
+            OSError: If the file is missing.
+        """
+        if self.sha256:
+            return CLOUD_KEY_PREFIX + self.sha256[:16]
+        path = Path(self.image or "")
+        facts = f"{path.name}\0{path.stat().st_size}\0{path.stat().st_mtime_ns}"
+        return CLOUD_KEY_PREFIX + hashlib.sha256(facts.encode()).hexdigest()[:16]
 
     @model_validator(mode="after")
     def _check_image_stands_alone(self) -> Self:
-        other_fields = sorted(self.model_fields_set - {"image", "debs"})
+        other_fields = sorted(self.model_fields_set - {*_IMAGE_FIELDS, "debs"})
         if self.image and other_fields:
             raise ValueError(
-                f"{', '.join(other_fields)}: cannot be combined with your own disk image: make these changes in the "
-                "image"
+                f"{', '.join(other_fields)}: cannot be combined with an image: make these changes in the playbook or "
+                "script"
+            )
+        if self.is_download != (self.sha256 is not None):
+            raise ValueError(
+                "sha256: an image that is a URL needs it, and no other: copy it from the vendor's checksums"
             )
         return self
 
@@ -65,8 +98,8 @@ class Guest(Strict):
         """
         values = serialize(self).items()
         if self.image:
-            return {name: value for name, value in values if name in ("image", "debs")}
-        return {name: value for name, value in values if name != "image"}
+            return {name: value for name, value in values if name in (*_IMAGE_FIELDS, "debs")}
+        return {name: value for name, value in values if name not in _IMAGE_FIELDS}
 
     def merged_over(self, base: Guest) -> Guest:
         """Return this guest merged over ``base``: its release wins if it is set, and the other fields are combined.
@@ -75,7 +108,7 @@ class Guest(Strict):
         refused later instead of being dropped here.
         """
         if self.image or (base.image and not self.model_fields_set - {"debs"}):
-            return Guest(image=self.image or base.image, debs=self.debs)
+            return (self if self.image else base).model_copy(update={"debs": self.debs})
         return Guest(
             release=self.release if "release" in self.model_fields_set else base.release,
             files=base.files | self.files,
@@ -87,14 +120,14 @@ class Guest(Strict):
 
     def with_packages(self, names: Collection[str]) -> Guest:
         """Return this guest with the packages ``names`` added."""
-        return Guest(packages=tuple(sorted(names))).merged_over(self) if names else self
+        return Guest(packages=tuple(sorted(names))).merged_over(self) if names and not self.image else self
 
 
 def resolve_guest_paths(raw: Any, resolve: Any) -> Any:
     """Return the unvalidated guest ``raw`` with ``resolve`` applied to its ``image`` and to each path in ``debs``."""
     if not isinstance(raw, dict):
         return raw
-    if isinstance(raw.get("image"), str):
+    if isinstance(raw.get("image"), str) and not _is_url(raw["image"]):
         raw = {**raw, "image": resolve(raw["image"])}
     if "debs" not in raw:
         return raw

@@ -33,6 +33,8 @@ def _guests(topology: TopologyFields) -> Iterator[tuple[str, Guest]]:
 def executable_fields(topology: TopologyFields) -> dict[str, tuple[str, object]]:
     """Return the fields whose content is executed on the host, by an image's build, as a probe, or by Ansible.
 
+    So do those that make the host connect to another: they have its access to the network.
+
     Returns:
         For each field, such as ``nodes.rs-01.guest.run``, its kind (``run``) and its value. Empty fields are left out.
     """
@@ -42,6 +44,9 @@ def executable_fields(topology: TopologyFields) -> dict[str, tuple[str, object]]
         for kind in ("run", "debs", "sources")
         if (value := getattr(guest, kind))
     }
+    fields |= {f"{field}.image": ("image", guest.image) for field, guest in _guests(topology) if guest.is_download}
+    if topology.provision is not None and topology.provision.hosts:
+        fields["provision.hosts"] = ("hosts", topology.provision.hosts)
     if topology.provision is not None and topology.provision.ansible:  # Ansible evaluates variables on the host
         settings = topology.provision.model_dump(include={"ansible", "groups", "variables", "arguments"})
         fields["provision.ansible"] = ("ansible", settings)
@@ -52,12 +57,17 @@ def executable_fields(topology: TopologyFields) -> dict[str, tuple[str, object]]
     return fields
 
 
+def provisioning_rights(topology: TopologyFields) -> list[str]:
+    """Return the ``executable_fields`` with which provisioning uses the user's rights on the host."""
+    return [field for field, (kind, _) in executable_fields(topology).items() if kind in ("ansible", "hosts", "image")]
+
+
 def image_paths(topology: TopologyFields) -> Iterator[tuple[str, str]]:
     """Yield (field, path) for each host file or folder that a guest image is made from."""
     for field, guest in _guests(topology):
         yield from ((f"{field}.debs", path) for path in guest.debs)
         yield from ((f"{field}.sources", path) for line in guest.sources for path in source_paths(line))
-        if guest.image:
+        if guest.image and not guest.is_download:
             yield f"{field}.image", guest.image
 
 

@@ -25,6 +25,7 @@ from fenceline.model.host_access import (
     named_folders,
     path_problem,
     project_files,
+    provisioning_rights,
 )
 from fenceline.model.probes import unprobed_services
 from fenceline.model.project_files import with_all_sources
@@ -32,9 +33,9 @@ from fenceline.model.provision_cache import (
     blank_form,
     provision_key,
     read_result,
-    with_applications,
     with_default_memory,
 )
+from fenceline.model.provisioned_services import describe_cluster
 from fenceline.model.run_folder import run_file
 from fenceline.model.topology import Topology
 from fenceline.model.topology_errors import topology_errors_text
@@ -357,13 +358,14 @@ def _blank_topology(
     """Return the blank form of ``raw``. It has no ``provision.key`` if the user has not allowed its playbook to run.
 
     A playbook is a program, and a topology is only data, even on the command line. So it must be the project's own.
+    The same holds for the hosts that it may reach.
     """
     blank = parse_topology(blank_form(raw), origin, path, changes)
     assert blank.provision is not None
     check_paths(host_paths(blank), named_folders(path.parent, project_folders), origin)
     is_own = real_path(path.absolute().parent) in [real_path(known) for known in (*project_folders, TOPOLOGY_DIR)]
     try:
-        key = provision_key(blank) if is_own or ALLOW_EXECUTABLE.is_given or not blank.provision.ansible else None
+        key = provision_key(blank) if is_own or ALLOW_EXECUTABLE.is_given or not provisioning_rights(blank) else None
     except OSError as error:
         raise TopologyError(
             f"{origin}: provision: {error.filename}: {error.strerror}; paths are relative to the topology file"
@@ -379,19 +381,28 @@ def _with_discovered_cluster(
     assert provision is not None
     if provision.key is None or (result := read_result(provision)) is None:
         return blank
-    discovered, own = result.description["services"], raw.get("services") or {}
+    try:
+        description = describe_cluster(blank, result, raw.get("stack"))
+    except ValueError as error:
+        raise TopologyError(f"{origin}: {error}") from error
+    discovered, own = description["services"], raw.get("services") or {}
     partial = (
         [name for name in own if isinstance(own[name], dict) and "group" not in own[name]]
         if isinstance(own, dict)
         else []
     )
-    for name in (name for name in (*provision.applications, *partial) if name not in discovered):
+    for name in (name for name in partial if name not in discovered):
         raise TopologyError(f"{origin}: no service {name!r} was discovered; there are {', '.join(discovered)}")
-    description = with_applications(result.description, provision)
     complete = merged(description, {key: value for key, value in with_default_memory(raw).items() if value != {}})
+    complete["nodes"] = with_default_memory(raw)["nodes"] | description.get("nodes", {})  # in this order
     complete |= {"storage": description["storage"], "provision": provision.model_dump(mode="json")}
     topology = parse_topology(complete, f"{origin} with the discovered cluster", path, changes)
-    not_tested = (*topology.not_tested, *description["not_tested"], *unprobed_services(topology))
+    not_tested = (
+        *topology.not_tested,
+        *result.not_tested,
+        *description.get("not_tested", ()),
+        *unprobed_services(topology),
+    )
     return topology.model_copy(update={"not_tested": tuple(dict.fromkeys(not_tested))})
 
 

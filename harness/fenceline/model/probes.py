@@ -18,13 +18,17 @@ _LIMITS = {"tcp": ", which only connects", "ready": ", which only asks whether i
 def unprobed_services(topology: Topology) -> Iterator[str]:
     """Yield the entries of ``not_tested`` for the services whose answers the clients do not see, or only in part."""
     for name, service in topology.services.items():
-        if service.port is None or (service.vip is None and service.active == "one"):
+        if service.port is None or not service.has_address:
             yield f"whether {name} answers: no client can reach it"
             continue
         if service.vip and service.vip.probe_port:
             yield f"what runs behind the address of {name}: clients probe only the address"
         elif service.protocol in DATABASE_PROTOCOLS and service.guarantees is None:
             yield f"whether writes to {name} survive: its data is neither on its disk nor replicated"
+        elif service.protocol == "ready" and topology.provision:
+            yield f"whether writes to {name} survive: clients need provision.applications.{name}.login"
+        elif topology.stack.leader_command and not service.supports_appends:
+            yield f"whether {name} takes writes and keeps them: it has no records"
         elif service.protocol == "tcp" and service.client is None:
             yield f"what {name} answers: clients only connect"
 
@@ -54,7 +58,8 @@ def other_endpoints(service: Service) -> list[Endpoint]:
     probes: dict[int, Mapping[Any, str]] = {}
     for application in service.daemons:
         if isinstance(application, AgentResource):
-            probes |= {cast(int, application.port): application.probe, **application.other_ports}
+            port = application.client_port or cast(int, application.port)
+            probes |= {port: application.probe, **application.other_ports}
         else:
             probes[application.port] = {application.daemon_kind.protocol: ""}
     addresses = [str(vip.address) for vip in service.vips]
@@ -74,13 +79,15 @@ def describe_probe(topology: Topology, name: str) -> str:
     if service.is_probed is not None:
         text = service.attached_probe or "see attach.yaml" * service.is_probed
         text += _LIMITS.get("ready" if text.startswith(("pgsql:", "mysql:")) else text.partition(":")[0], "")
-    elif service.port is None or (service.vip is None and service.active == "one"):
+    elif service.port is None or not service.has_address:
         return ""
     elif service.client is not None:
         return f"a program on {service.client.node}, which uses its storage"
     else:
         where = f"{service.vip.address} port" if service.vip and service.active == "one" else "each node, port"
+        where = f"any of {', '.join(service.endpoints)}, port" if service.endpoints else where
         text = _probe_text(service.protocol, service.probe_request, f"{where} {service.port}")
+        text += " with TLS" * service.login.tls
         text += ", and writes" * service.supports_appends
     others = (
         _probe_text(*endpoint.probe, str(endpoint)) if endpoint.probe else f"the same at {endpoint}"

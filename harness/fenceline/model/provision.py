@@ -13,6 +13,9 @@ from fenceline.model.strict import Mountpoint, Name, SingleLine, Strict
 from fenceline.model.units import Duration
 
 _Identifier = Annotated[str, Field(pattern=r"^[A-Za-z_][A-Za-z0-9_]*$")]
+_Host = Annotated[str, Field(pattern=r"^(\*\.)?([a-z0-9][a-z0-9-]*\.)*[a-z][a-z0-9-]*(:[1-9]\d{0,3}|:[1-5]\d{4})?$")]
+#: The machine that Fenceline adds to a provisioned NFS server or iSCSI target, to use its storage.
+OWN_CLIENT = "fenceline-client"
 
 
 def provision_store() -> Path:
@@ -36,6 +39,14 @@ class Provision(Strict):
         default_factory=dict, description="the playbook's extra variables, or the script's environment variables"
     )
     arguments: tuple[SingleLine, ...] = Field((), description="further arguments of ansible-playbook or of the script")
+    hosts: tuple[_Host, ...] = Field(
+        (),
+        exclude_if=lambda hosts: not hosts,
+        description=(
+            "what the machines may reach while they are provisioned, besides Debian's archive: NAME or *.DOMAIN for "
+            "the ports 80 and 443, or NAME:PORT"
+        ),
+    )
     inputs: tuple[SingleLine, ...] = Field(
         (),
         description=(
@@ -51,7 +62,10 @@ class Provision(Strict):
     )
     applications: dict[Name, dict[str, JsonValue]] = Field(
         default_factory=dict,
-        description="by service: overrides for the discovered application, such as port, process and probe",
+        description=(
+            "by service: how clients use it, instead of what was discovered: address or endpoints, and fields of a "
+            "resource such as port, probe, login and records"
+        ),
     )
     timeout: Duration = Field(3600.0, gt=0, description="time within which the playbook or script must end")
     key: Annotated[str, Field(pattern=r"^[0-9a-f]{16}$")] | None = Field(

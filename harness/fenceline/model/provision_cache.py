@@ -6,7 +6,6 @@ description of the cluster that was discovered on them, with the user's own fiel
 
 from __future__ import annotations
 
-import copy
 import hashlib
 import json
 import os
@@ -21,13 +20,14 @@ from pydantic import ValidationError
 from fenceline.core.cache import has_sizes
 from fenceline.core.distribution import DISTRIBUTION
 from fenceline.core.places import cache_dir
+from fenceline.model.guest import CLOUD_KEY_PREFIX
 from fenceline.model.provision import Provision
 from fenceline.model.stack import default_stack
 from fenceline.model.strict import Strict
 from fenceline.model.topology import Topology
 
 RESULT = "result.json"
-_FORMAT = 4  # increase it when the layout of a result, or what discovery writes into it, changes
+_FORMAT = 5  # increase it when the layout of a result, or what discovery writes into it, changes
 _MEMBER_MEMORY = "1G"  # with 512M, the kernel kills Corosync when pcsd runs too
 _RECIPE = Path(__file__).parents[1] / "machines" / "recipe"
 #: What a project has beside a playbook in its top folder. Hidden folders there are left out too.
@@ -46,12 +46,24 @@ _NEVER_INPUTS = (".git", "__pycache__", "*.retry", "*.log", ".*.swp", "*~")
 _ANSIBLE_VARIABLES = ("ANSIBLE_CONFIG", "ANSIBLE_ROLES_PATH", "ANSIBLE_COLLECTIONS_PATH", "ANSIBLE_LIBRARY")
 
 
+class RunningUnit(Strict):
+    """A service of systemd: the name of its main ``process``, and the TCP ``ports`` that others can connect to."""
+
+    process: str
+    ports: list[int]
+
+
 class ProvisionResult(Strict):
     """What the cache has besides the disks.
 
     Attributes:
         build: A random id. Two runs of one playbook give different disks.
-        description: The discovered sections of the topology.
+        description: The sections of the topology that discovery proposes. Empty if there is a ``problem``.
+        problem: Why no cluster was discovered.
+        guarantees: By service, those of a database, which apply if its clients can log in.
+        password: That of the discovered login. It is not in the description, which every run saves.
+        units: The services that ran on the first member at the end, by name.
+        not_tested: What differs from the user's servers, whatever the stack is.
         images: The key of the blank image of each machine that was provisioned.
         secret: The cluster's secret in hexadecimal. The disks contain the keys and passwords that derive from it.
         user_secrets: The playbook's or script's own secrets, which are masked in every run.
@@ -64,6 +76,11 @@ class ProvisionResult(Strict):
 
     build: str
     description: dict[str, Any]
+    problem: str = ""
+    guarantees: dict[str, Any] = {}
+    password: str = ""
+    units: dict[str, RunningUnit] = {}
+    not_tested: list[str] = []
     images: dict[str, str]
     secret: str
     user_secrets: list[str] = []
@@ -82,7 +99,8 @@ def read_result(provision: Provision) -> ProvisionResult | None:
         )
     except (OSError, ValidationError):
         return None
-    has_images = all((cache_dir() / "images" / key / "image.json").is_file() for key in result.images.values())
+    built = (key for key in result.images.values() if not key.startswith(CLOUD_KEY_PREFIX))
+    has_images = all((cache_dir() / "images" / key / "image.json").is_file() for key in built)
     return result if is_current and has_images and has_sizes(provision.folder, result.sizes) else None
 
 
@@ -153,6 +171,7 @@ def provision_key(blank: Topology) -> str:
     machines = blank.model_dump(mode="json", include={"name", "nodes", "networks", "storage", "fencing"})
     for node, guest in zip(machines["nodes"].values(), guests, strict=True):
         node["guest"] = guest.model_dump(mode="json") | {"debs": [tree_hash(Path(path)) for path in guest.debs]}
+        node["guest"] |= {"image": guest.image_key()} if guest.image else {}
     return _digest(
         [
             (_FORMAT, version(DISTRIBUTION), tree_hash(_RECIPE)),
@@ -184,22 +203,3 @@ def blank_form(raw: dict[str, Any]) -> dict[str, Any]:
     if isinstance(raw.get("fencing"), dict) and raw["fencing"].get("pdus"):  # they are hardware
         blank["fencing"] = raw["fencing"]
     return blank | {"stack": {"kind": default_stack().kind, "provisioned": True, "start": "never"}}
-
-
-def with_applications(description: dict[str, Any], provision: Provision) -> dict[str, Any]:
-    """Return the discovered ``description`` with the user's ``provision.applications``.
-
-    Raises:
-        KeyError: If they name a service that was not discovered.
-    """
-    description = copy.deepcopy(description)
-    for name, fields in provision.applications.items():
-        group = description["services"][name]["group"]
-        resources = sorted((entry for entry in group if entry["kind"] == "resource"), key=lambda e: "probe" not in e)
-        if not resources:
-            resources = [{"kind": "resource", "agent": f"systemd:{fields.get('process', name)}"}]
-            group += resources
-        resources[0] |= fields
-        for entry in group:
-            entry.pop("probe_port", None)
-    return description

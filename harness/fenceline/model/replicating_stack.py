@@ -35,12 +35,16 @@ class ReplicatingStackModel(StackModel):
     def _layout_problems(self, topology: TopologyView) -> Iterator[str]:
         if topology.fencing.method != "none":
             yield f"fencing.method: {self.kind} uses no fence devices; set it to none"
+        if len(topology.services) != 1:
+            yield f"services: {self.kind} manages one service, but there are {len(topology.services)}"
+        if not self.provisioned:
+            yield from self._generated_layout_problems(topology)
+
+    def _generated_layout_problems(self, topology: TopologyView) -> Iterator[str]:
         for network in topology.networks_with("heartbeat"):
             yield f"networks.{network}: {self.kind} sends its heartbeats over the service network; remove this one"
         if len(topology.cluster_nodes) < 3:
             yield f"nodes: a majority needs three members to survive a loss, not {len(topology.cluster_nodes)}"
-        if len(topology.services) != 1:
-            yield f"services: {self.kind} manages one database, but there are {len(topology.services)} services"
         for name, service in topology.services.items():
             kinds = [getattr(resource, "daemon", resource.kind) for resource in service.group]
             if kinds != [self.application, "vip"]:

@@ -13,6 +13,7 @@ from pydantic import AfterValidator, Field, IPvAnyAddress, model_validator
 from fenceline.model.daemon import DAEMON_KINDS, DaemonKind, default_daemon
 from fenceline.model.declared_daemons import AgentResource, Extra, LocalDisk, Options, ProbeInterval, Records
 from fenceline.model.guarantees import DATABASE_PROTOCOLS, Guarantees
+from fenceline.model.login import DEFAULT_LOGIN, Login
 from fenceline.model.storage import storage_kinds, with_disk_fields
 from fenceline.model.strict import GuestPath, Mountpoint, Name, SingleLine, Strict
 from fenceline.model.units import Duration
@@ -238,6 +239,14 @@ class Service(Strict):
         "one",
         description="all: on every cluster node at once (a Pacemaker clone); each node answers on its own address",
     )
+    endpoints: tuple[Name, ...] = Field(
+        (),
+        exclude_if=lambda names: not names,
+        description=(
+            "for a service with a leader and without a vip: the machines whose addresses clients know; a client stays "
+            "with one until it fails there"
+        ),
+    )
     domain: FailoverDomain = FailoverDomain()
     failover_budget: Duration = Field(45.0, description="the longest downtime that a survivable fault may cause")
     guarantees: Guarantees | None = Field(
@@ -370,8 +379,24 @@ class Service(Strict):
             return self.client.port
         resource = self.daemon or self.virtual_server
         if resource is not None:
-            return resource.port
+            return getattr(resource, "client_port", None) or resource.port
         return self.vip.probe_port if self.vip else None
+
+    @property
+    def has_address(self) -> bool:
+        """Whether clients know where to reach it: at a VIP, at its endpoints, or on every node."""
+        return self.vip is not None or bool(self.endpoints) or self.active == "all"
+
+    @property
+    def login(self) -> Login:
+        """The account of its clients."""
+        return getattr(self.daemon, "login", None) or DEFAULT_LOGIN
+
+    @property
+    def rpo_s(self) -> float:
+        """Seconds of acknowledged writes that a failover may lose."""
+        declared = self.guarantees or self.records
+        return declared.rpo if declared else 0.0
 
     @property
     def is_probed_at_vip(self) -> bool:

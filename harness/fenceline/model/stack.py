@@ -149,6 +149,8 @@ class StackModel(Strict):
     runs_everywhere: ClassVar[bool] = False
     #: Whether it manages a database with a replica on every member, like Patroni. This implies ``runs_everywhere``.
     replicates: ClassVar[bool] = False
+    #: Whether Fenceline knows how it works. If not, it reports no membership, and the checks of its decisions are N/A.
+    is_known: ClassVar[bool] = True
     #: Whether each member probes the primary on the database's port, and a majority without replies replaces it.
     probes_primary: ClassVar[bool] = False
     #: Whether the members elect a leader that decides for all, such as Pacemaker's DC.
@@ -234,6 +236,19 @@ class StackModel(Strict):
     def config_folder(self) -> str | None:
         """The folder with those files, for a stack that has the field ``config``."""
         return getattr(self, "config", None)
+
+    @property
+    def leader_command(self) -> str | None:
+        """A shell command that succeeds on the member that leads the only service, or None.
+
+        That member then owns the service, and a VIP is only the clients' way in.
+        """
+        return None
+
+    @property
+    def cold_start_command(self) -> str | None:
+        """A shell command for every member, without which the cluster does not form after all of them were off."""
+        return None
 
     def membership_settings(self, topology: TopologyView) -> dict[str, Any]:
         """Return further keys for the ``config`` of the ``membership`` program."""
@@ -322,7 +337,7 @@ class StackModel(Strict):
         """Return the ``known_daemons`` that run on every member of ``topology``."""
         return dict(self.known_daemons)
 
-    def units(self, topology: TopologyView) -> tuple[str, ...]:
+    def member_units(self, topology: TopologyView) -> tuple[str, ...]:
         """Return the systemd units of the cluster software on every member, in start order."""
         return self.base_units
 
@@ -371,10 +386,10 @@ class StackModel(Strict):
         return None
 
     def complete_provisioning(self, topology: TopologyView, sessions: Mapping[str, Any]) -> list[str]:
-        """Add what observers and clients need to the running cluster that the topology's ``provision`` has built.
+        """Add what the observers need to the running cluster that the topology's ``provision`` has built.
 
         Returns:
-            An entry of ``not_tested`` for each change, including those that the seed makes later.
+            An entry of ``not_tested`` for each change of its behaviour, including those that the seed makes later.
         """
         return []
 

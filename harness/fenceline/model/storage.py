@@ -154,6 +154,10 @@ class StorageKind:
         """Return the device path of the disk ``name`` on a member."""
         raise NotImplementedError
 
+    def playbook_variables(self, topology: TopologyView) -> dict[str, Any]:
+        """Return what a playbook needs to connect to this storage: texts, or lists of them, by name."""
+        return {}
+
     def provided_device(self, topology: TopologyView, name: str) -> str:
         """Return the device that the user's playbook gets for the disk ``name``."""
         return self.device(topology, name)

@@ -18,7 +18,7 @@ from fenceline.model.fencing import Fencing
 from fenceline.model.filesystems import CLUSTER_FILESYSTEMS
 from fenceline.model.guest import Guest
 from fenceline.model.hardware import HARDWARE, CpuCost, Hardware, HardwareName
-from fenceline.model.provision import Provision
+from fenceline.model.provision import OWN_CLIENT, Provision
 from fenceline.model.service import Filesystem, Service
 from fenceline.model.stack import STACKS, StackModel, default_stack
 from fenceline.model.storage import Disk, StorageKind, storage_kinds, storage_kinds_in, storage_model
@@ -51,6 +51,13 @@ class Node(Strict):
     role: NodeRole = "cluster"
     votes: int = Field(1, ge=0, le=16, description="the node's quorum votes")
     memory: Size = Field(512 * 2**20, description="memory of the machine, for example 512M")
+    cpus: int = Field(1, ge=1, le=64, exclude_if=lambda count: count == 1, description="more than one needs libvirt")
+    disk: Size | None = Field(
+        None,
+        le=2**40,
+        exclude_if=lambda size: size is None,
+        description="with provision: the size of the root disk, for example 20G; default: 3G, or that of guest.image",
+    )
     cpu_slowdown: float = Field(
         1.0,
         ge=0.1,
@@ -294,12 +301,19 @@ class TopologyFields(Strict):
         """Return the guest system of ``node``."""
         base, overrides = self.guest.with_packages(self.packages), self.nodes[node].guest
         guest = overrides.merged_over(base) if overrides is not None else base
-        return blank_guest(guest) if node in self.provisioned_nodes else guest
+        if node in self.provisioned_nodes:
+            return guest if guest.image else blank_guest(guest)
+        return Guest().with_packages(self.packages) if guest.image else guest
+
+    def has_cloud_image(self, node: str) -> bool:
+        """Return whether ``node`` boots the user's image, with its own kernel, udev and network manager."""
+        return self.guest_of(node).image is not None
 
     @property
     def provisioned_nodes(self) -> tuple[str, ...]:
-        """The machines that ``provision`` sets up: all but the storage hosts, which stand for the site's hardware."""
-        return tuple(name for name, node in self.nodes.items() if node.role != "storage") if self.provision else ()
+        """The machines that ``provision`` sets up: all but the site's storage hosts, and Fenceline's own client."""
+        names = (name for name, node in self.nodes.items() if node.role != "storage" and name != OWN_CLIENT)
+        return tuple(names) if self.provision else ()
 
     @property
     def is_blank(self) -> bool:

@@ -20,7 +20,7 @@ from fenceline.model.topology import Topology
 from fenceline.observe.appends import AppendRecorder
 from fenceline.observe.database_client import Database, DatabaseWriter
 from fenceline.observe.database_sessions import SESSIONS
-from fenceline.observe.declared_records import DeclaredWriter, Nodes, vip_owner
+from fenceline.observe.declared_records import DeclaredWriter, Nodes, serving_node
 from fenceline.observe.http_writer import HttpWriter
 from fenceline.observe.log import EventLog
 from fenceline.observe.loop import ObserverLoop
@@ -51,7 +51,7 @@ class AppendClient:
     """Appends to every service that supports it, and records an ``append`` event for each record.
 
     A service that is active on all nodes is written to on each concurrently, and the event's ``to`` names the node.
-    Each service's records are numbered from ``first_record``. Only a service with ``records`` needs the ``cluster``.
+    Each service's records are numbered from ``first_record``. Only ``records`` and ``provision`` need the ``cluster``.
     """
 
     def __init__(
@@ -74,18 +74,17 @@ class AppendClient:
             numbers = self._numbers[name] = itertools.count(first_record)
             self._writers[name] = {}
             for target in targets:
+                # Fenceline's own applications and databases name their node in each reply.
+                owner = partial(serving_node, cluster) if cluster and (service.records or topology.provision) else None
+                appends = AppendRecorder(target, numbers, log, self._nodes, owner or (lambda host: None))
                 if service.records is not None:
                     assert cluster is not None
-                    owner = partial(vip_owner, cluster, target.address)
-                    appends = AppendRecorder(target, numbers, log, self._nodes, owner)
                     self._writers[name][target] = DeclaredWriter(target, appends, cluster, fabric, log, loop)
-                    continue
-                appends = AppendRecorder(target, numbers, log, self._nodes)
-                self._writers[name][target] = (
-                    DatabaseWriter(Database(service.protocol, target.endpoint, fabric, log.clock), appends)
-                    if service.protocol in SESSIONS
-                    else HttpWriter(target.endpoint, appends, fabric.tcp_socket, log, loop)
-                )
+                elif service.protocol in SESSIONS:
+                    database = Database(service.protocol, fabric, log.clock, service.login)
+                    self._writers[name][target] = DatabaseWriter(database, appends)
+                else:
+                    self._writers[name][target] = HttpWriter(appends, fabric.tcp_socket, log, loop)
 
     @property
     def services(self) -> tuple[str, ...]:

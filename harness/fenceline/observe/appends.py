@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import itertools
 from collections.abc import Callable, Iterator, Set
 
 from fenceline.model.event import Append
@@ -16,7 +17,10 @@ class AppendRecorder:
     """Numbers and records the appends to ``target``. All targets of a service share the iterator ``numbers``.
 
     An event names the node that answered (``from``) only if it is one of ``nodes``. If an acknowledgement names
-    no such node, ``owner`` may return the one that has the service's VIP.
+    no such node, ``owner`` may return the one that serves at an address.
+
+    Attributes:
+        endpoint: (address, port) for the next append. After a failure it is the target's next address.
     """
 
     def __init__(
@@ -25,14 +29,24 @@ class AppendRecorder:
         numbers: Iterator[int],
         log: EventLog,
         nodes: Set[str],
-        owner: Callable[[], str | None] = lambda: None,
+        owner: Callable[[str], str | None] = lambda address: None,
     ) -> None:
         self._target, self._numbers, self._log, self._nodes = target, numbers, log, nodes
-        self._owner, self._owner_when_sent = owner, owner()
+        self._endpoints = itertools.cycle((address, target.port) for address in target.addresses)
+        self.endpoint, self._is_served = next(self._endpoints), True
+        self._owner, self._owner_when_sent = owner, owner(target.address)
+
+    def endpoint_to_read(self) -> tuple[str, int]:
+        """Return where the records are to be read. Raise OSError if that may be a replica which lacks some."""
+        if not self._is_served and self._target.alternatives:
+            raise OSError("no endpoint takes writes")
+        return self.endpoint
 
     def next_number(self) -> int:
         """Return an unused record number."""
-        self._owner_when_sent = self._owner()  # the node may lose power before its acknowledgement arrives
+        self._owner_when_sent = self._owner(
+            self.endpoint[0]
+        )  # the node may lose power before its acknowledgement arrives
         return next(self._numbers)
 
     def record_result(
@@ -41,7 +55,8 @@ class AppendRecorder:
         """Log that record ``number``, sent at ``sent_ns``, was acknowledged by ``node`` or failed with ``error``."""
         known_node = node if node in self._nodes else None
         if ok and known_node is None:
-            known_node = self._owner() or self._owner_when_sent
+            known_node = self._owner(self.endpoint[0]) or self._owner_when_sent
+        self._is_served, self.endpoint = ok, self.endpoint if ok else next(self._endpoints)
         self._log.add(
             Append(
                 node=known_node,

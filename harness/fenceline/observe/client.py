@@ -27,7 +27,7 @@ from fenceline.observe.command import CommandDialogue
 from fenceline.observe.dialogue import Answer, Dialogue
 from fenceline.observe.log import EventLog
 from fenceline.observe.loop import READ, WRITE, ObserverLoop
-from fenceline.observe.probers import PROBERS
+from fenceline.observe.probers import PROBERS, TLS_INTERVAL_S, make_dialogue
 from fenceline.observe.targets import Target, all_targets
 from fenceline.observe.timed import TimedObserver
 
@@ -49,6 +49,7 @@ INTERVAL_ALERT_S = 0.008
 _FENCING_FOLLOWS_NS = 500_000_000
 SLOW_AFTER_S = 0.050  # a reply that takes longer marks the service as slow
 DOWN_AFTER_S = 0.030  # a connection that takes longer marks the service as down
+SWITCH_AFTER_S = 0.250  # if a reply takes longer, a client with several addresses tries the others too
 PROBE_TIMEOUT_S = 1.0  # the time that a reply may take
 MAX_OUTSTANDING = 320  # open probes per target: PROBE_TIMEOUT_S / INTERVAL_DOWN_S, plus a margin
 #: A good reply that is older than this many seconds is renewed before a fault, in virtual time.
@@ -67,12 +68,16 @@ SocketFactory = Callable[[int], socket.socket]
 class _Probe:
     """One connection, from its SYN until its event is recorded."""
 
-    def __init__(self, target: Target, sock: socket.socket, dialogue: Dialogue | None, sent_ns: int) -> None:
-        self.target, self.socket, self.dialogue = target, sock, dialogue
+    def __init__(
+        self, target: Target, address: str, sock: socket.socket, dialogue: Dialogue | None, sent_ns: int
+    ) -> None:
+        self.target, self.address, self.socket, self.dialogue = target, address, sock, dialogue
         self.sent_ns = sent_ns
         self.connected = False
         self.connect_ns: int | None = None  # how long the TCP handshake took
         self.follows_good_reply = False  # whether it is the first probe since a good reply
+        self.round: list[_Probe] = []  # the probes that were sent together with it, to the target's addresses
+        self.is_spare = False  # whether one of those stands for it in the log
 
     def close(self) -> None:
         """Close the connection, whether or not it was answered."""
@@ -85,7 +90,8 @@ class ClientObserver(TimedObserver):
     """Probes every service that has an address and an application. Each result is one ``reply`` event.
 
     A service that is active on all nodes is probed on each, and the event's ``to`` names the node. A service's further
-    addresses and ports are probed less often, and give ``reply.endpoint`` events. ``socket_factory`` creates the
+    addresses and ports are probed less often, and give ``reply.endpoint`` events. A target with several addresses is
+    probed at the one that last answered, and at all of them while that one does not. ``socket_factory`` creates the
     sockets, by default in the cluster's networks (``fabric``).
 
     In the event, ``sent_ns`` is the start of the probe, and ``status`` is None without a reply. ``error`` names the
@@ -112,11 +118,14 @@ class ClientObserver(TimedObserver):
         self._make_socket = socket_factory or fabric.tcp_socket
         self._targets = self._targets_in(topology)
         probers = {name: PROBERS[topology.services[name].protocol] for name in self._targets}
-        self._dialogues = {name: prober.dialogue for name, prober in probers.items()}
-        self._requests = {name: topology.services[name].probe_request for name in self._targets}
+        self._services = topology.services
         least_s = topology.probe_interval or 0.0
         self._usual_interval_s = {
-            name: max(least_s, topology.services[name].probe_interval_s or paced(prober.interval, log.clock))
+            name: max(
+                least_s,
+                TLS_INTERVAL_S * topology.services[name].login.tls,
+                topology.services[name].probe_interval_s or paced(prober.interval, log.clock),
+            )
             for name, prober in probers.items()
         }
         self.interval = max(self.interval, least_s / 2)  # no probe is due more often
@@ -130,6 +139,7 @@ class ClientObserver(TimedObserver):
                     self._open_probes[Target(name, None, other.address, other.port, other)] = []
         self._last_ns = dict.fromkeys(self._open_probes, 0)  # when the latest probe was sent
         self._good_ns = dict.fromkeys(self._open_probes, -1)  # when the latest good reply arrived
+        self._chosen: dict[Target, str] = {}  # the address that answers
         self._refused: set[Target] = set()  # targets whose latest probe got no connection
         self._was_good = dict.fromkeys(self._open_probes, False)
         self._has_answered = False
@@ -181,7 +191,7 @@ class ClientObserver(TimedObserver):
             return event.ok
 
         targets = [target for target in self._targets[service] if node in (None, target.node)]
-        endpoints = " or ".join(f"{target.address}:{target.port}" for target in targets)
+        endpoints = " or ".join(f"{address}:{target.port}" for target in targets for address in target.addresses)
         try:
             return self._log.wait_for(is_good_reply, within, f'"{service}" to answer at {endpoints}', since)[1]
         except Timeout as timeout:
@@ -282,9 +292,18 @@ class ClientObserver(TimedObserver):
         if count < MAX_OUTSTANDING:
             follows_good_reply = self._last_ns[target] <= self._good_ns[target]
             self._last_ns[target] = self._log.clock.now_ns()
-            self._start_probe(target)
-            if len(probes) > count:  # it may have failed at once
-                probes[-1].follows_good_reply = follows_good_reply
+            for address in self._addresses_for(target):
+                self._start_probe(target, address)
+            for probe in probes[count:]:  # without those that have failed at once
+                probe.follows_good_reply = follows_good_reply
+                probe.round = probes[count:] if target.alternatives else []
+
+    def _addresses_for(self, target: Target) -> tuple[str, ...]:
+        chosen, limit_ns = self._chosen.get(target), self._log.clock.now_ns() - SWITCH_AFTER_S * 1e9
+        is_overdue = any(probe.address == chosen and probe.sent_ns < limit_ns for probe in self._open_probes[target])
+        if is_overdue:
+            del self._chosen[target]
+        return target.addresses if chosen is None or is_overdue else (chosen,)
 
     def _current_idle_interval_s(self) -> float:
         if not self._has_answered:
@@ -323,34 +342,35 @@ class ClientObserver(TimedObserver):
             stage = "connected, but no answer" if probes[0].connected else "no connection"
             self._finish(probes[0], Answer(False, error=f"{stage} within {PROBE_TIMEOUT_S:g} s"))
 
-    def _start_probe(self, target: Target) -> None:
-        make_dialogue, request = self._dialogues[target.service], self._requests[target.service]
-        if target.other and target.other.probe:
-            protocol, request = target.other.probe
-            make_dialogue = PROBERS[protocol].dialogue
-        dialogue = make_dialogue and make_dialogue(target.service, request)
+    def _new_dialogue(self, target: Target) -> Dialogue | None:
+        service = self._services[target.service]
+        protocol, request = (target.other and target.other.probe) or (service.protocol, service.probe_request)
+        return make_dialogue(target.service, protocol, request, service.login)
+
+    def _start_probe(self, target: Target, address: str) -> None:
+        dialogue = self._new_dialogue(target)
         if isinstance(dialogue, CommandDialogue):
-            self._start_command_probe(target, dialogue)
+            self._start_command_probe(target, address, dialogue)
             return
-        probe = _Probe(target, self._make_socket(address_family(target.address)), dialogue, self._log.clock.now_ns())
+        probe = _Probe(target, address, self._make_socket(address_family(address)), dialogue, self._log.clock.now_ns())
         self._open_probes[target].append(probe)
         sock = probe.socket
         sock.setblocking(False)
         sock.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, _RESET_ON_CLOSE)
-        code = sock.connect_ex(target.endpoint)
+        code = sock.connect_ex((address, target.port))
         if code in (0, errno.EINPROGRESS):
             self._loop.add(sock, lambda: self._guard(probe, self._on_connected), WRITE)
         else:
             self._finish(probe, Answer(False, error=os.strerror(code)))
 
-    def _start_command_probe(self, target: Target, dialogue: CommandDialogue) -> None:
+    def _start_command_probe(self, target: Target, address: str, dialogue: CommandDialogue) -> None:
         """Start a command as the probe. It makes its own connection, and its output is the reply."""
         sent_ns = self._log.clock.now_ns()
         try:
-            sock = dialogue.start(cast(HostNetworks, self._fabric), target.endpoint)
+            sock = dialogue.start(cast(HostNetworks, self._fabric), (address, target.port))
         except OSError as error:
             raise HostError(f"the probe command of {target.service} cannot be run: {error.strerror}") from error
-        probe = _Probe(target, sock, dialogue, sent_ns)
+        probe = _Probe(target, address, sock, dialogue, sent_ns)
         probe.connected = True
         self._open_probes[target].append(probe)
         sock.setblocking(False)
@@ -391,12 +411,29 @@ class ClientObserver(TimedObserver):
         elif result:
             probe.socket.send(result)
 
+    def _follow_address(self, probe: _Probe, is_ok: bool) -> bool:
+        """Choose or give up the address of ``probe``. Return whether its result counts.
+
+        Of the probes of one round, a failure counts only if it is the last, and none has succeeded.
+        """
+        if is_ok:
+            self._chosen.setdefault(probe.target, probe.address)
+            for sibling in probe.round:
+                sibling.is_spare = True
+        elif self._chosen.get(probe.target) == probe.address:
+            del self._chosen[probe.target]
+        else:
+            probe.is_spare |= any(sibling in self._open_probes[probe.target] for sibling in probe.round)
+        return is_ok or not probe.is_spare
+
     def _finish(self, probe: _Probe, answer: Answer) -> None:
         self._open_probes[probe.target].remove(probe)
-        if not answer.ok and not probe.connected:
-            self._refused.add(probe.target)
         self._loop.remove(probe.socket)
         probe.close()
+        if probe.target.alternatives and not self._follow_address(probe, answer.ok):
+            return
+        if not answer.ok and not probe.connected:
+            self._refused.add(probe.target)
         if answer.ok:
             self._good_ns[probe.target] = self._log.clock.now_ns()
         if answer.ok != self._was_good[probe.target]:

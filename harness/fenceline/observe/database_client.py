@@ -12,25 +12,26 @@ from typing import Any
 from fenceline.core.clock import Clock, Flag, Task, paced
 from fenceline.machines.network.frame_layout import address_family
 from fenceline.machines.network.protocols import Sockets
+from fenceline.model.login import DEFAULT_LOGIN, Login
 from fenceline.observe.appends import APPEND_INTERVAL_S, APPEND_TIMEOUT_S, AppendRecorder
 from fenceline.observe.database_sessions import SESSIONS, DatabaseSession, Rejected
 
 
 @dataclass(frozen=True)
 class Database:
-    """The server at ``endpoint``, which speaks ``protocol`` and is reached through ``network``."""
+    """A database that speaks ``protocol``, and is reached through ``network``."""
 
     protocol: str
-    endpoint: tuple[str, int]
     network: Sockets
     clock: Clock
+    login: Login = DEFAULT_LOGIN
 
-    def connect(self, within: float) -> socket.socket:
+    def connect(self, endpoint: tuple[str, int], within: float) -> socket.socket:
         """Return a connected socket whose operations may each take ``within`` seconds. Raise OSError if that fails."""
-        sock = self.network.tcp_socket(address_family(self.endpoint[0]))
+        sock = self.network.tcp_socket(address_family(endpoint[0]))
         try:
             sock.settimeout(within * self.clock.time_scale)
-            sock.connect(self.endpoint)
+            sock.connect(endpoint)
             sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
         except OSError:
             sock.close()
@@ -39,7 +40,7 @@ class Database:
 
     def log_in(self, sock: socket.socket, within: float) -> DatabaseSession:
         """Return a session on ``sock``. Raise OSError or ValueError if that fails."""
-        return SESSIONS[self.protocol](sock, within * self.clock.time_scale)
+        return SESSIONS[self.protocol](sock, within * self.clock.time_scale, self.login)
 
 
 class ClientThread:
@@ -51,13 +52,15 @@ class ClientThread:
         self._lock = threading.Lock()  # guards the socket, which ``end`` shuts down
         self._socket: socket.socket | None = None
         self._session: DatabaseSession | None = None
+        self._endpoint: tuple[str, int] | None = None
         self._task = Task(database.clock, self._main, "fenceline-database")
 
-    def session(self) -> DatabaseSession:
-        """Return the session, and open it if there is none. Raise OSError or ValueError if that fails."""
-        if self._session is None:
+    def session(self, endpoint: tuple[str, int]) -> DatabaseSession:
+        """Return the session at ``endpoint``, opened if necessary. Raise OSError or ValueError if that fails."""
+        if self._session is None or endpoint != self._endpoint:
             self._disconnect()
-            sock = self._database.connect(APPEND_TIMEOUT_S)
+            self._endpoint = endpoint
+            sock = self._database.connect(endpoint, APPEND_TIMEOUT_S)
             with self._lock:
                 self._socket = sock
                 if self.stopping.is_set():
@@ -116,14 +119,14 @@ class DatabaseWriter:
         Raises:
             OSError, ValueError: If they cannot be read.
         """
-        with self._database.connect(within) as sock:
+        with self._database.connect(self._appends.endpoint_to_read(), within) as sock:
             session = self._database.log_in(sock, within)
             return session.node, session.records()
 
     def _append(self, client: ClientThread) -> None:
         number, sent_ns, node, error = self._appends.next_number(), self._database.clock.now_ns(), None, None
         try:
-            session = client.session()
+            session = client.session(self._appends.endpoint)
             node = session.node
             session.append(number)
         except Exception as caught:  # any error becomes the result of this append

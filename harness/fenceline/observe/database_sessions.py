@@ -7,13 +7,15 @@ from __future__ import annotations
 
 import socket
 from collections.abc import Callable
+from types import SimpleNamespace
 from typing import Any, Protocol
 
 import pymysql
 
 from fenceline.model.daemon import DATABASE_USER, RECORDS_TABLE, REGISTERS_TABLE
-from fenceline.observe.dialogue import Answer, Dialogue
-from fenceline.observe.pgsql import PgsqlDialogue
+from fenceline.model.login import DEFAULT_LOGIN, Login
+from fenceline.observe.dialogue import Answer, Dialogue, TlsSocket
+from fenceline.observe.pgsql import SSL_REQUEST, PgsqlDialogue, require_tls
 from fenceline.observe.redis import RedisDialogue
 
 _MAX_REPLY_BYTES = 64 << 20  # all records of a long run
@@ -24,7 +26,8 @@ class Rejected(ValueError):
 
 
 class DatabaseSession(Protocol):
-    """A session on a connected socket, which the caller closes. ``node`` is the name of the server's machine.
+    """A session on a connected socket, which the caller closes. ``node`` is the name of the server's machine,
+    or else its address or "" if the server does not tell that.
 
     Each method raises ``Rejected``, or else OSError or ValueError if the request may or may not have been executed.
     """
@@ -41,40 +44,60 @@ class DatabaseSession(Protocol):
 
 
 class MysqlSession:
-    """A session with MariaDB or MySQL, whose tables exist. Each reply may take ``within`` seconds."""
+    """A session with MariaDB or MySQL. A write creates missing tables. Each reply may take ``within`` seconds."""
 
-    #: Not ready in Galera, no such table, deadlock or failed certification, read-only (mariadb.com/kb, "Error Codes").
-    _REJECTIONS = frozenset({1047, 1146, 1213, 1290})
+    #: Not ready in Galera, no such database or table, deadlock or failed certification, read-only
+    #: (mariadb.com/kb, "Error Codes").
+    _REJECTIONS = frozenset({1047, 1049, 1146, 1213, 1290})
+    _NO_TABLE = ("error 1146", "error 1049")
+    _SCHEMA = (
+        "CREATE DATABASE IF NOT EXISTS fenceline",
+        f"CREATE TABLE IF NOT EXISTS {RECORDS_TABLE} (sequence SERIAL PRIMARY KEY, id BIGINT, node TEXT)",
+        f"CREATE TABLE IF NOT EXISTS {REGISTERS_TABLE} (id BIGINT PRIMARY KEY, value BIGINT)",
+    )
 
-    def __init__(self, sock: socket.socket, within: float) -> None:
+    def __init__(self, sock: socket.socket, within: float, login: Login = DEFAULT_LOGIN) -> None:
         self._connection = pymysql.Connection(
-            user=DATABASE_USER,
+            user=login.user or DATABASE_USER,
+            password=login.password.encode(),
             autocommit=True,
             defer_connect=True,
             read_timeout=within,
             write_timeout=within,
-            # MariaDB 11.4 and later offer TLS, which the simulation's sockets do not support
-            ssl_disabled=True,
+            ssl_disabled=True,  # the simulation's sockets do not support PyMySQL's own TLS
         )
+        self._may_create = login != DEFAULT_LOGIN  # in Fenceline's own databases, a missing table is lost data
+        if login.tls:
+            vars(self._connection).update(ssl=True, ctx=SimpleNamespace(wrap_socket=TlsSocket))
+            self._connection.client_flag |= pymysql.constants.CLIENT.SSL
         # PyMySQL would send its pid and version, whose lengths would make runs in virtual time differ
         self._connection._connect_attrs = {}  # type: ignore[attr-defined]
         try:
             self._connection.connect(sock)
         except pymysql.MySQLError as error:
             raise self._converted(error) from error
-        self.node = str(self._query("SELECT @@hostname")[0][0])
+        self.node = str(self._query("SELECT @@hostname")[0][0]).partition(".")[0]
 
     def append(self, number: int) -> None:
-        self._query(f"INSERT INTO {RECORDS_TABLE} (id, node) VALUES ({number}, @@hostname)")
+        self._change(f"INSERT INTO {RECORDS_TABLE} (id, node) VALUES ({number}, {self._connection.escape(self.node)})")
 
     def records(self) -> list[list[Any]]:
         return [list(row) for row in self._query(f"SELECT id, node, sequence FROM {RECORDS_TABLE} ORDER BY sequence")]
 
     def write(self, key: int, value: int) -> None:
-        self._query(f"INSERT INTO {REGISTERS_TABLE} VALUES ({key}, {value}) ON DUPLICATE KEY UPDATE value = {value}")
+        self._change(f"INSERT INTO {REGISTERS_TABLE} VALUES ({key}, {value}) ON DUPLICATE KEY UPDATE value = {value}")
 
     def read(self, key: int) -> int | None:
         return next((int(row[0]) for row in self._query(f"SELECT value FROM {REGISTERS_TABLE} WHERE id = {key}")), None)
+
+    def _change(self, statement: str) -> None:
+        try:
+            self._query(statement)
+        except Rejected as rejection:
+            if self._may_create and str(rejection).startswith(self._NO_TABLE):
+                for definition in self._SCHEMA:
+                    self._query(definition)
+            raise
 
     def _query(self, statement: str) -> tuple[tuple[Any, ...], ...]:
         try:
@@ -93,21 +116,29 @@ class MysqlSession:
 
 
 class PgsqlSession:
-    """A session with PostgreSQL as its superuser. The first write creates the tables."""
+    """A session with PostgreSQL. The first write creates the tables."""
 
     #: read_only_sql_transaction and undefined_table (PostgreSQL manual, "Error Codes"). Other errors may follow a
     #: commit, for example if the server shuts down while it waits for a synchronous standby.
     _READ_ONLY, _NO_TABLE = "error 25006", "error 42P01"
+    _NOT_PERMITTED = "error 42501"
     _SCHEMA = (
         "create schema if not exists fenceline; "
         f"create table if not exists {RECORDS_TABLE} (sequence bigserial primary key, id bigint, node text); "
         f"create table if not exists {REGISTERS_TABLE} (id bigint primary key, value bigint)"
     )
 
-    def __init__(self, sock: socket.socket, within: float) -> None:
-        self._socket = sock
-        self._dialogue = PgsqlDialogue("", "select pg_read_file('/etc/hostname')", _MAX_REPLY_BYTES)
-        self.node = str(_converse(sock, self._dialogue, self._dialogue.opening, ())).strip()
+    def __init__(self, sock: socket.socket, within: float, login: Login = DEFAULT_LOGIN) -> None:
+        if login.tls:
+            sock.sendall(SSL_REQUEST)
+            require_tls(sock.recv(1))
+        self._socket = TlsSocket(sock) if login.tls else sock
+        self._dialogue = PgsqlDialogue("", "select pg_read_file('/etc/hostname')", login, _MAX_REPLY_BYTES)
+        try:
+            name = _converse(self._socket, self._dialogue, self._dialogue.opening, (self._NOT_PERMITTED,))
+            self.node = str(name).strip().partition(".")[0]
+        except Rejected:  # only a superuser may read files
+            self.node = self._query("select host(inet_server_addr())") or ""
 
     def append(self, number: int) -> None:
         node = self.node.replace("'", "''")
@@ -146,14 +177,14 @@ class PgsqlSession:
 
 
 class RedisSession:
-    """A session with Redis. Redis does not know its host's name, so its configuration file must be NODE.conf."""
+    """A session with Redis. Redis does not know its host's name, so Fenceline calls its configuration NODE.conf."""
 
     #: The errors with which Redis refuses a command before it runs it (processCommand in server.c).
     _REJECTIONS = ("READONLY", "LOADING", "NOREPLICAS", "MASTERDOWN", "MISCONF")
 
-    def __init__(self, sock: socket.socket, within: float) -> None:
-        self._socket = sock
-        path = str(self._command("INFO server")).partition("config_file:")[2].partition("\r")[0]
+    def __init__(self, sock: socket.socket, within: float, login: Login = DEFAULT_LOGIN) -> None:
+        self._socket = TlsSocket(sock) if login.tls else sock
+        path = str(self._command("INFO server", login)).partition("config_file:")[2].partition("\r")[0]
         self.node = path.rpartition("/")[2].removesuffix(".conf")
 
     def append(self, number: int) -> None:
@@ -169,20 +200,22 @@ class RedisSession:
         text = self._command(f"GET {REGISTERS_TABLE}:{key}")
         return None if text is None else int(text)
 
-    def _command(self, command: str) -> str | None:
-        dialogue = RedisDialogue("", command)
+    def _command(self, command: str, login: Login = DEFAULT_LOGIN) -> str | None:
+        dialogue = RedisDialogue("", command, login)
         return _converse(self._socket, dialogue, dialogue.opening, self._REJECTIONS)
 
 
 #: By probe protocol: opens a session on a connected socket, whose replies may take the given seconds.
-SESSIONS: dict[str, Callable[[socket.socket, float], DatabaseSession]] = {
+SESSIONS: dict[str, Callable[[socket.socket, float, Login], DatabaseSession]] = {
     "mysql": MysqlSession,
     "pgsql": PgsqlSession,
     "redis": RedisSession,
 }
 
 
-def _converse(sock: socket.socket, dialogue: Dialogue, request: bytes, rejections: tuple[str, ...]) -> str | None:
+def _converse(
+    sock: socket.socket | TlsSocket, dialogue: Dialogue, request: bytes, rejections: tuple[str, ...]
+) -> str | None:
     """Send ``request``, and return the answer's text. Errors that start with one of ``rejections`` are definite."""
     result: Answer | bytes = request
     received_bytes = 0

@@ -18,6 +18,7 @@ from fenceline.core.clock import Clock, Flag, Task, paced
 from fenceline.core.errors import FencelineError
 from fenceline.machines.network.frame_layout import address_family
 from fenceline.machines.network.protocols import Sockets
+from fenceline.model.addressing import address
 from fenceline.model.declared_daemons import AgentResource, RecordRequest, fill_markers
 from fenceline.model.topology import Topology
 from fenceline.observe.appends import APPEND_TIMEOUT_S, AppendRecorder
@@ -29,6 +30,7 @@ from fenceline.observe.targets import Target
 _RECORD = re.compile(r"record(\d{8})")
 #: Seconds between two commands. Each starts several processes on the node, so they are rarer than HTTP requests.
 _COMMAND_INTERVAL_S = 0.25
+_CONNECT_TIMEOUT_S = 0.25
 #: The exit status of ``timeout --signal=KILL`` when the time is up.
 _KILLED = 137
 
@@ -43,12 +45,23 @@ class Nodes(Protocol):
     def session(self, node: str) -> Any: ...
 
 
-def vip_owner(nodes: Nodes, address: str) -> str | None:
-    """Return a running node that reports the VIP ``address``, or None."""
-    candidates = (
-        node for node in nodes.topology.service_nodes if f"address {address}" in nodes.agents.holdings_of(node)
-    )
+def vip_owner(nodes: Nodes, vip: str) -> str | None:
+    """Return a running node that reports ``vip``, or None."""
+    candidates = (node for node in nodes.topology.service_nodes if f"address {vip}" in nodes.agents.holdings_of(node))
     return next(filter(nodes.is_running, candidates), None)
+
+
+def machine_at(nodes: Nodes, host: str) -> str | None:
+    """Return the machine whose own address in the service network is ``host``, or else the holder of that VIP."""
+    topology, network = nodes.topology, nodes.topology.networks_with("service")[0]
+    own = (node for node in topology.nodes_in(network) if str(address(topology, node, network)) == host)
+    return next(own, None) or vip_owner(nodes, host)
+
+
+def serving_node(nodes: Nodes, host: str) -> str | None:
+    """Return the node that takes the writes which are sent to ``host``: the machine there, or else the leader."""
+    machine, leaders = machine_at(nodes, host), list(filter(nodes.is_running, nodes.agents.leaders()))
+    return machine if machine in leaders or not nodes.topology.stack.leader_command else next(iter(leaders), None)
 
 
 def find_records(listing: str) -> list[list[Any]]:
@@ -70,7 +83,7 @@ class DeclaredWriter:
         self._make_socket = partial(fabric.tcp_socket, address_family(target.address))
         request = partial(self._http_request, self._write, "POST")
         self._writer = (
-            HttpWriter(target.endpoint, appends, self._make_socket, log, loop, request)
+            HttpWriter(appends, self._make_socket, log, loop, request)
             if self._write.http
             else _Repeater(log.clock, self._write_by_command)
         )
@@ -89,15 +102,17 @@ class DeclaredWriter:
         Raises:
             OSError, ValueError: If they cannot be read.
         """
+        endpoint = self._appends.endpoint_to_read()
         if self._read.http:
             request = self._http_request(self._read, "GET")
-            node, listing = fetch(self._make_socket, self._target.endpoint, request, within * self._clock.time_scale)
+            node, listing = fetch(self._make_socket, endpoint, request, within * self._clock.time_scale)
         else:
             node, listing = self._run(self._filled(self._read.command), within)
         return node, find_records(listing)
 
     def _filled(self, text: str | None, number: int = 0) -> str:
-        return fill_markers(text or "", self._placeholders | {"record": f"record{number:08d}"})
+        values = {"record": f"record{number:08d}", "address": self._appends.endpoint[0]}
+        return fill_markers(text or "", self._placeholders | values)
 
     def _http_request(self, request: RecordRequest, default_method: str, number: int = 0) -> bytes:
         method, _, path = self._filled(request.http, number).rpartition(" ")
@@ -108,10 +123,14 @@ class DeclaredWriter:
         return "\r\n".join([*lines, "", ""]).encode() + body
 
     def _run(self, command: str, within: float) -> tuple[str, str]:
-        """Run ``command`` on the node with the VIP. Return that node and the output, or raise OSError."""
-        node = vip_owner(self._nodes, self._target.address)
-        if node is None:
-            raise OSError(f"no node has {self._target.address}")
+        """Run ``command`` on the machine at the current endpoint. Return that and the output, or raise OSError."""
+        host = self._appends.endpoint[0]
+        if (node := machine_at(self._nodes, host)) is None:
+            raise OSError(f"no node has {host}")
+        if self._target.alternatives:  # the command would succeed on a machine that no client can reach
+            with self._make_socket() as sock:
+                sock.settimeout(_CONNECT_TIMEOUT_S * self._clock.time_scale)
+                sock.connect(self._appends.endpoint)
         # Without a limit in the guest, the commands of a stalled application would pile up there.
         limited = f"timeout --signal=KILL {within:g} sh -c {shlex.quote(command)}"
         try:
@@ -128,7 +147,8 @@ class DeclaredWriter:
     def _write_by_command(self, stopping: Flag) -> None:
         number, sent_ns, node, error = self._appends.next_number(), self._clock.now_ns(), None, None
         try:
-            node, _ = self._run(self._filled(self._write.command, number), APPEND_TIMEOUT_S)
+            machine, _ = self._run(self._filled(self._write.command, number), APPEND_TIMEOUT_S)
+            node = None if self._nodes.topology.stack.leader_command else machine
         except Exception as caught:  # any error becomes the result of this append
             error = str(caught)
         if not stopping.is_set():

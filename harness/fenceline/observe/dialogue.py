@@ -7,6 +7,8 @@ received bytes into bytes to send, and finally into an ``Answer``. Dialogues do 
 from __future__ import annotations
 
 import contextlib
+import io
+import socket
 import ssl
 from dataclasses import dataclass
 from functools import cache
@@ -131,7 +133,7 @@ class ReadinessDialogue:
 
 @cache
 def _tls_context() -> ssl.SSLContext:
-    # As with Kubernetes' HTTPS probes, any certificate will do: few name the VIP, and a probe sends no credentials.
+    # As with Kubernetes' HTTPS probes, any certificate will do: few name the VIP. A login is sent only in the fabric.
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
     context.check_hostname, context.verify_mode = False, ssl.CERT_NONE
     return context
@@ -166,3 +168,48 @@ class TlsDialogue:
             return self._outgoing.read()
         except ssl.SSLError as error:
             raise ValueError(f"TLS: {error.reason}") from error
+
+
+class TlsSocket(io.RawIOBase):
+    """TLS over the connected, blocking ``sock``. Unlike ``ssl.SSLSocket``, it works with the simulation's sockets too.
+
+    Its methods raise OSError.
+    """
+
+    def __init__(self, sock: socket.socket, server_hostname: str | None = None) -> None:
+        self._socket, self._incoming, self._outgoing = sock, ssl.MemoryBIO(), ssl.MemoryBIO()
+        self._tls = _tls_context().wrap_bio(self._incoming, self._outgoing)
+        self.settimeout = sock.settimeout
+        self._complete(self._tls.do_handshake)
+
+    def _complete(self, operation: Any, *arguments: Any) -> Any:
+        while True:
+            with contextlib.suppress(ssl.SSLWantReadError):
+                result = operation(*arguments)
+                if self._outgoing.pending:
+                    self._socket.sendall(self._outgoing.read())
+                return result
+            if self._outgoing.pending:
+                self._socket.sendall(self._outgoing.read())
+            if chunk := self._socket.recv(65536):
+                self._incoming.write(chunk)
+            else:
+                self._incoming.write_eof()
+
+    def sendall(self, data: bytes) -> None:
+        """Send all of ``data``."""
+        self._complete(self._tls.write, data)
+
+    def recv(self, size: int) -> bytes:
+        """Return at most ``size`` bytes, or b"" at the end."""
+        return bytes(self._complete(self._tls.read, size))
+
+    def readable(self) -> bool:
+        return True
+
+    def readinto(self, buffer: Any) -> int:
+        return int(self._complete(self._tls.read, len(buffer), buffer))
+
+    def makefile(self, _mode: str) -> io.BufferedReader:
+        """Return a file to read from."""
+        return io.BufferedReader(self)

@@ -36,6 +36,7 @@ _REQUIRED_KEYS = {
     "address": ("ip", "device", "present"),
     "dad.failed": ("ip", "device"),
     "listen": ("port", "present"),
+    "leader": ("present",),
     "quorum": ("quorate", "members"),
     "log": ("file", "line"),
     "log.lines": ("file", "text", "clock_s", "age_s"),
@@ -218,8 +219,8 @@ class GuestObserver:
             )
         elif kind == "listen":
             self._set(("listen", data["port"]), data)
-        elif kind == "quorum":
-            self._set(("quorum",), data)
+        elif kind in ("quorum", "leader"):
+            self._set((kind,), data)
         elif kind in ("unclean.watch", "rc.failed"):
             self._set((kind, *data.values()), data)
         elif kind == "scsi.key":

@@ -31,14 +31,13 @@ def _ledger_request(number: int) -> bytes:
 
 
 class HttpWriter(TimedObserver):
-    """Appends to the application at ``target``, with sockets from ``make_socket``.
+    """Appends to the application at the endpoint of ``appends``, with sockets from ``make_socket``.
 
     ``request`` returns the HTTP request that appends the record with a given number.
     """
 
     def __init__(
         self,
-        target: tuple[str, int],
         appends: AppendRecorder,
         make_socket: Callable[[], socket.socket],
         log: EventLog,
@@ -48,7 +47,7 @@ class HttpWriter(TimedObserver):
         super().__init__(log, loop)
         self._request = request
         self.interval = paced(APPEND_INTERVAL_S, log.clock)
-        self._target, self._appends, self._make_socket = target, appends, make_socket
+        self._appends, self._make_socket = appends, make_socket
         self._pending: _Append | None = None
 
     def _close(self) -> None:
@@ -67,7 +66,7 @@ class HttpWriter(TimedObserver):
     def _append(self) -> None:
         append = self._pending = _Append(self._appends.next_number(), self._make_socket(), self._log.clock.now_ns())
         append.socket.setblocking(False)
-        code = append.socket.connect_ex(self._target)
+        code = append.socket.connect_ex(self._appends.endpoint)
         if code in (0, errno.EINPROGRESS):
             self._loop.add(append.socket, lambda: self._on_connected(append), WRITE)
         else:
@@ -110,7 +109,9 @@ class HttpWriter(TimedObserver):
             OSError, ValueError: If they cannot be read.
         """
         request = b"GET /ledger HTTP/1.0\r\n\r\n"
-        node, body = fetch(self._make_socket, self._target, request, within * self._log.clock.time_scale)
+        node, body = fetch(
+            self._make_socket, self._appends.endpoint_to_read(), request, within * self._log.clock.time_scale
+        )
         return node, parse_records(body)
 
 

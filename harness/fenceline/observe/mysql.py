@@ -9,13 +9,20 @@ from __future__ import annotations
 
 import struct
 
+from pymysql._auth import scramble_caching_sha2, scramble_native_password  # type: ignore[import-not-found]
 from pymysql.err import MySQLError
 from pymysql.protocol import MysqlPacket
 
 from fenceline.model.daemon import DATABASE_USER
-from fenceline.observe.dialogue import Answer
+from fenceline.model.login import DEFAULT_LOGIN, Login
+from fenceline.observe.dialogue import Answer, TlsDialogue
 
-_PROTOCOL_41, _SECURE_CONNECTION = 0x200, 0x8000  # capabilities
+_PROTOCOL_41, _SSL, _SECURE_CONNECTION, _PLUGIN_AUTH = 0x200, 0x800, 0x8000, 0x80000  # capabilities
+_NATIVE = b"mysql_native_password"
+_SCRAMBLERS = {_NATIVE: scramble_native_password, b"caching_sha2_password": scramble_caching_sha2}
+#: The two further messages of caching_sha2_password: the password was right, or the server needs it in plain text.
+_IS_CACHED, _IS_NOT_CACHED = b"\x01\x03", b"\x01\x04"
+_SSL_REQUEST_BYTES = 32  # it is the beginning of the login
 _UTF8MB4 = 45  # the id of the collation utf8mb4_general_ci
 _MAX_GREETING_BYTES = 512
 _GREETING, _LOGIN_RESULT, _FIRST_ROW = 0, 1, 5  # positions among the server's packets
@@ -38,7 +45,8 @@ class MysqlDialogue:
 
     opening = b""
 
-    def __init__(self, service: str, request: str | None = None) -> None:
+    def __init__(self, service: str, request: str | None = None, login: Login = DEFAULT_LOGIN) -> None:
+        self._login = login
         self._query = b"\x03" + (request or _QUERY).encode()  # COM_QUERY
         self._raw = b""
         self._seen = 0  # packets: greeting, OK, count of columns, column, EOF, row
@@ -79,13 +87,56 @@ class MysqlDialogue:
         if index == _GREETING:
             if body.get_all_data()[:1] != b"\x0a":  # protocol version 10
                 raise ValueError(f"not a greeting of MySQL: {body.get_all_data()[:40]!r}")
-            login = struct.pack("<IIB23x", _PROTOCOL_41 | _SECURE_CONNECTION, _MAX_BYTES, _UTF8MB4)
-            # an empty password: nothing to scramble
-            return packet(sequence + 1, login + DATABASE_USER.encode() + b"\0" + b"\0")
+            return packet(sequence + 1 + self._login.tls, self._login_for(body.get_all_data()))
         if index == _LOGIN_RESULT:
+            if (reply := self._continue_login(body.get_all_data())) is not None:
+                self._seen -= 1
+                return reply and packet(sequence + 1, reply)
             if not body.is_ok_packet():
                 raise ValueError(f"the login was not answered by OK: {body.get_all_data()[:40]!r}")
             return packet(0, self._query)
         if index < _FIRST_ROW:
             return b""
         return Answer(True, body.read_length_coded_string().decode())
+
+    def _login_for(self, greeting: bytes) -> bytes:
+        password = self._login.password.encode()
+        capabilities = _PROTOCOL_41 | _SECURE_CONNECTION | _SSL * self._login.tls | _PLUGIN_AUTH * bool(password)
+        head = struct.pack("<IIB23x", capabilities, _MAX_BYTES, _UTF8MB4)
+        head += (self._login.user or DATABASE_USER).encode() + b"\0"
+        if not password:
+            return head + b"\0"
+        after_version = greeting.partition(b"\0")[2]
+        scrambled = scramble_native_password(password, after_version[4:12] + after_version[31:43])
+        return head + bytes([len(scrambled)]) + scrambled + _NATIVE + b"\0"
+
+    def _continue_login(self, challenge: bytes) -> bytes | None:
+        """Return the payload that answers ``challenge``, which may be empty. None if it is no challenge."""
+        password = self._login.password.encode()
+        plugin, _, salt = challenge[1:].partition(b"\0")
+        if password and challenge[:1] == b"\xfe" and plugin in _SCRAMBLERS:  # the request to switch the plug-in
+            return bytes(_SCRAMBLERS[plugin](password, salt[:20]))
+        if challenge == _IS_NOT_CACHED and not self._login.tls:
+            raise ValueError("caching_sha2_password needs a login with tls: true")
+        return {_IS_CACHED: b"", _IS_NOT_CACHED: password + b"\0"}.get(challenge)
+
+
+class MysqlTlsDialogue:
+    """Lets ``inner`` read the greeting, and then speaks it over TLS."""
+
+    opening = b""
+
+    def __init__(self, inner: MysqlDialogue) -> None:
+        self._inner = inner
+        self._tls: TlsDialogue | None = None
+
+    def feed(self, chunk: bytes) -> Answer | bytes:
+        """See ``Dialogue``."""
+        if self._tls:
+            return self._tls.feed(chunk)
+        login = self._inner.feed(chunk)
+        if isinstance(login, Answer) or not login:
+            return login
+        self._inner.opening = login
+        self._tls = TlsDialogue(self._inner, None)
+        return packet(1, login[4 : 4 + _SSL_REQUEST_BYTES]) + self._tls.opening

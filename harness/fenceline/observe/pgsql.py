@@ -1,16 +1,24 @@
 """The PostgreSQL probe: connect, start a session, and run one simple query.
 
-The messages follow protocol 3.0 (PostgreSQL manual, "Frontend/Backend Protocol"). No password is ever sent, so the
-server must use trust authentication.
+The messages follow protocol 3.0 (PostgreSQL manual, "Frontend/Backend Protocol"). A password is sent as the server
+asks: with SCRAM-SHA-256, MD5 or in plain text.
 """
 
 from __future__ import annotations
 
 import struct
+from hashlib import md5
 
-from fenceline.observe.dialogue import Answer
+from fenceline.model.login import DEFAULT_LOGIN, Login
+from fenceline.observe import scram
+from fenceline.observe.dialogue import Answer, TlsDialogue
 
-USER = DATABASE = "postgres"
+USER = "postgres"
+SSL_REQUEST = struct.pack("!II", 8, 80877103)
+#: The types of the authentication messages.
+_OK, _PLAIN_TEXT, _MD5, _SASL, _SASL_CONTINUE, _SASL_FINAL = 0, 3, 5, 10, 11, 12
+#: A fixed nonce keeps runs reproducible. The server adds its own, and the networks are isolated.
+_SCRAM_FIRST = b"n=,r=fenceline-probe-nonce"
 _PROTOCOL = 3 << 16  # version 3.0
 _MAX_BYTES = 1 << 20  # of the whole dialogue
 #: The first byte of each message that a server may send, and the four that the probe acts on.
@@ -23,8 +31,13 @@ _LOGIN_ERRORS = ("28000", "28P01", "3D000")
 class PgsqlDialogue:
     """Start a session and run ``request``. The first column of the first row may name the node that answered."""
 
-    def __init__(self, service: str, request: str | None = None, max_bytes: int = _MAX_BYTES) -> None:
-        parameters = b"".join(text.encode() + b"\0" for text in ("user", USER, "database", DATABASE)) + b"\0"
+    def __init__(
+        self, service: str, request: str | None = None, login: Login = DEFAULT_LOGIN, max_bytes: int = _MAX_BYTES
+    ) -> None:
+        self._user, self._password = login.user or USER, login.password
+        parameters = (
+            b"".join(text.encode() + b"\0" for text in ("user", self._user, "database", login.database)) + b"\0"
+        )
         self.opening = struct.pack("!II", 8 + len(parameters), _PROTOCOL) + parameters
         self._max_bytes, self._raw = max_bytes, b""
         self.next_query(request or "select 1")
@@ -68,8 +81,8 @@ class PgsqlDialogue:
             if self._is_query_sent and fields.get(b"V") == "ERROR":
                 return b""
             return Answer(False, error=self._error, needs_login=fields.get(b"C") in _LOGIN_ERRORS)
-        if kind == _AUTHENTICATION and body[:4] != b"\0\0\0\0":  # zero means AuthenticationOk
-            return Answer(False, error="PostgreSQL wants a password: use trust in its pg_hba.conf", needs_login=True)
+        if kind == _AUTHENTICATION:
+            return self._authenticate(int.from_bytes(body[:4], "big"), body[4:])
         if kind == _DATA_ROW and self._first_column is None and len(body) >= 6:
             (length,) = struct.unpack("!i", body[2:6])
             self._first_column = body[6 : 6 + length].decode(errors="replace") if length >= 0 else None
@@ -79,6 +92,48 @@ class PgsqlDialogue:
             self._is_query_sent = True
             return self._query
         return b""
+
+    def _authenticate(self, method: int, challenge: bytes) -> Answer | bytes:
+        if method in (_OK, _SASL_FINAL):
+            return b""
+        if not self._password:
+            return Answer(False, error="PostgreSQL wants a password: give the application a login", needs_login=True)
+        if method == _SASL:
+            first = b"n,," + _SCRAM_FIRST
+            return message(b"p", b"SCRAM-SHA-256\0" + struct.pack("!I", len(first)) + first)
+        if method == _SASL_CONTINUE:
+            return message(b"p", scram.final_message(self._password, _SCRAM_FIRST, challenge))
+        if method == _MD5:
+            stored = md5((self._password + self._user).encode(), usedforsecurity=False).hexdigest().encode()
+            return message(b"p", b"md5" + md5(stored + challenge, usedforsecurity=False).hexdigest().encode() + b"\0")
+        if method == _PLAIN_TEXT:
+            return message(b"p", self._password.encode() + b"\0")
+        return Answer(False, error=f"PostgreSQL wants the unsupported authentication method {method}", needs_login=True)
+
+
+class PgsqlTlsDialogue:
+    """Asks for TLS, and then speaks ``inner`` over it."""
+
+    opening = SSL_REQUEST
+
+    def __init__(self, inner: PgsqlDialogue) -> None:
+        self._tls, self._has_begun = TlsDialogue(inner, None), False
+
+    def feed(self, chunk: bytes) -> Answer | bytes:
+        """See ``Dialogue``."""
+        if self._has_begun:
+            return self._tls.feed(chunk)
+        require_tls(chunk)
+        self._has_begun = True
+        return self._tls.opening
+
+
+def require_tls(reply: bytes) -> None:
+    """Raise ValueError unless the ``reply`` to ``SSL_REQUEST`` agrees."""
+    if reply != b"S":
+        raise ValueError(
+            "PostgreSQL offers no TLS" if reply else "the connection was closed before PostgreSQL had answered"
+        )
 
 
 def message(kind: bytes, body: bytes) -> bytes:

@@ -5,10 +5,11 @@ from __future__ import annotations
 from collections.abc import Callable
 from dataclasses import dataclass
 
+from fenceline.model.login import DEFAULT_LOGIN, Login
 from fenceline.observe.command import CommandDialogue
 from fenceline.observe.dialogue import Dialogue, HttpDialogue, ReadinessDialogue, TlsDialogue
-from fenceline.observe.mysql import MysqlDialogue
-from fenceline.observe.pgsql import PgsqlDialogue
+from fenceline.observe.mysql import MysqlDialogue, MysqlTlsDialogue
+from fenceline.observe.pgsql import PgsqlDialogue, PgsqlTlsDialogue
 from fenceline.observe.redis import RedisDialogue
 
 
@@ -43,3 +44,20 @@ PROBERS: dict[str, Prober] = {
     # each probe starts a process
     "command": Prober(CommandDialogue, 0.500),
 }
+#: The least seconds between two probes that negotiate TLS with a database.
+TLS_INTERVAL_S = 0.100
+
+
+def make_dialogue(service: str, protocol: str, request: str | None, login: Login = DEFAULT_LOGIN) -> Dialogue | None:
+    """Return the dialogue of one probe, or None if connecting is the whole probe. Only a database takes a ``login``."""
+    if protocol == "pgsql":
+        pgsql = PgsqlDialogue(service, request, login)
+        return PgsqlTlsDialogue(pgsql) if login.tls else pgsql
+    if protocol == "mysql":
+        mysql = MysqlDialogue(service, request, login)
+        return MysqlTlsDialogue(mysql) if login.tls else mysql
+    if protocol == "redis":
+        redis = RedisDialogue(service, request, login)
+        return TlsDialogue(redis, None) if login.tls else redis
+    make = PROBERS[protocol].dialogue
+    return make(service, request) if make else None

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from fenceline.model.login import DEFAULT_LOGIN, Login
 from fenceline.observe.dialogue import Answer
 
 _MAX_BYTES = 1 << 16  # of a reply's first line
@@ -16,8 +17,13 @@ class RedisDialogue:
     A string reply is taken as the name of the node that answered.
     """
 
-    def __init__(self, service: str, request: str | None = None) -> None:
+    def __init__(self, service: str, request: str | None = None, login: Login = DEFAULT_LOGIN) -> None:
         self.opening = (request or "PING").encode() + b"\r\n"
+        self._after_login = b""
+        if login.password:
+            words = [word.encode() for word in ("AUTH", login.user, login.password) if word]
+            command = b"*%d\r\n" % len(words) + b"".join(b"$%d\r\n%s\r\n" % (len(word), word) for word in words)
+            self.opening, self._after_login = command, self.opening
         self._raw = b""
 
     def feed(self, chunk: bytes) -> Answer | bytes:
@@ -35,6 +41,9 @@ class RedisDialogue:
         kind, text = line[:1], line[1:].decode(errors="replace")
         if kind == _ERROR:
             return Answer(False, error=text)
+        if self._after_login:
+            request, self._after_login, self._raw = self._after_login, b"", rest
+            return request
         if kind != _BULK_STRING:
             return Answer(True, text if kind == _SIMPLE_STRING else None)
         if not text.lstrip("-").isdigit():

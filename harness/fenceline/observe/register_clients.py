@@ -20,6 +20,7 @@ from fenceline.model.event import RegisterInvocation, RegisterResult
 from fenceline.model.topology import Topology
 from fenceline.observe.database_client import ClientThread, Database
 from fenceline.observe.database_sessions import Rejected
+from fenceline.observe.declared_records import Nodes, machine_at
 from fenceline.observe.log import EventLog
 from fenceline.observe.targets import targets_of
 
@@ -34,8 +35,8 @@ _RECENT_VALUES = 12
 class RegisterClients:
     """The clients of all services that declare ``guarantees``. They log ``register.invoke`` and ``register.result``."""
 
-    def __init__(self, network: Sockets, topology: Topology, log: EventLog) -> None:
-        self._network, self._topology, self._log = network, topology, log
+    def __init__(self, network: Sockets, topology: Topology, log: EventLog, cluster: Nodes | None = None) -> None:
+        self._network, self._topology, self._log, self._cluster = network, topology, log, cluster
         self._threads: list[ClientThread] = []
         self._values = itertools.count(1)
         self._acknowledged = {name: deque[int](maxlen=_RECENT_VALUES) for name in topology.services}
@@ -49,12 +50,13 @@ class RegisterClients:
         services = {} if self._threads else topology.services
         for name, service in ((name, service) for name, service in services.items() if service.guarantees):
             (vip,), network = targets_of(topology, name, service), topology.networks_with("service")[0]
-            for client, node in enumerate([*[None] * VIP_CLIENTS, *topology.cluster_nodes]):
-                endpoint = (str(address(topology, node, network)), vip.port) if node else vip.endpoint
-                database = Database(service.protocol, endpoint, self._network, clock)
+            own_port = (service.daemon and service.daemon.port) or vip.port
+            database = Database(service.protocol, self._network, clock, service.login)
+            for client, node in enumerate([*[None] * VIP_CLIENTS * bool(service.vip), *topology.cluster_nodes]):
+                endpoint = (str(address(topology, node, network)), own_port) if node else vip.endpoint
                 randomness = random.Random(clock.random_bytes(8, f"client {client} of {name}"))
                 identity = {"service": name, "client": client, "recipient": node}
-                act = partial(self._operate, identity, itertools.cycle(("write", "read")), randomness)
+                act = partial(self._operate, identity, endpoint, itertools.cycle(("write", "read")), randomness)
                 self._threads.append(ClientThread(database, act, partial(self._pause_s, randomness)))
 
     def stop(self) -> None:
@@ -87,7 +89,12 @@ class RegisterClients:
         return self._first_keys.setdefault(segment, self._log.clock.now_ns() // 1_000_000 * 10)
 
     def _operate(
-        self, identity: dict[str, Any], actions: Iterator[str], randomness: random.Random, thread: ClientThread
+        self,
+        identity: dict[str, Any],
+        endpoint: tuple[str, int],
+        actions: Iterator[str],
+        randomness: random.Random,
+        thread: ClientThread,
     ) -> None:
         log, segment, action = self._log, self._log.segment, next(actions)
         key = self._first_key(segment) + randomness.randrange(KEYS)
@@ -95,8 +102,8 @@ class RegisterClients:
         request: dict[str, Any] = identity | {"action": action, "key": key, "sent_ns": log.clock.now_ns()}
         node, result, error = None, "ok", None
         try:
-            session = thread.session()
-            node = session.node
+            session = thread.session(endpoint)
+            node = self._node_at(identity["service"], endpoint, session.node)
             if value is None:
                 value = session.read(key)
             elif segment == log.segment:
@@ -112,6 +119,13 @@ class RegisterClients:
         self._track_replication(identity["service"], identity["recipient"], action, value if result == "ok" else None)
         node = node if node in self._topology.nodes else None
         log.add(RegisterResult(node=node, **request, value=value, result=result, error=error))
+
+    def _node_at(self, service: str, endpoint: tuple[str, int], named: str) -> str:
+        """Return the node that a server has ``named``, or else the machine at ``endpoint`` unless that is a proxy."""
+        daemon = self._topology.services[service].daemon
+        if named in self._topology.nodes or not (self._cluster and daemon):
+            return named
+        return machine_at(self._cluster, endpoint[0] if endpoint[1] == daemon.port else named) or named
 
     def _track_replication(self, service: str, node: str | None, action: str, value: int | None) -> None:
         if action == "read":

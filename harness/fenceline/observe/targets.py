@@ -1,7 +1,7 @@
 """The addresses at which a service is probed.
 
 This is its VIP, or each node's own address if it is active on all nodes. For an NFS export it is the address of the
-client machine that mounts it.
+client machine that mounts it. A service with ``endpoints`` has one target with several addresses.
 """
 
 from __future__ import annotations
@@ -17,7 +17,8 @@ from fenceline.model.topology import Service, Topology
 class Target:
     """One address at which ``service`` is probed. ``node`` is set only if the service is active on all nodes.
 
-    ``other`` is set for an endpoint that is not the one at which the service's downtime is measured.
+    ``other`` is set for an endpoint that is not the one at which the service's downtime is measured. A client tries the
+    ``alternatives`` when it fails at ``address``.
     """
 
     service: str
@@ -25,6 +26,12 @@ class Target:
     address: str
     port: int
     other: Endpoint | None = None
+    alternatives: tuple[str, ...] = ()
+
+    @property
+    def addresses(self) -> tuple[str, ...]:
+        """All addresses at which a client may try."""
+        return (self.address, *self.alternatives)
 
     @property
     def recipient(self) -> str | None:
@@ -46,6 +53,11 @@ def targets_of(topology: Topology, name: str, service: Service) -> list[Target]:
         return [
             Target(name, node, str(address(topology, node, network)), service.port) for node in topology.cluster_nodes
         ]
+    if service.endpoints:
+        first, *others = (
+            str(address(topology, node, topology.networks_with("service")[0])) for node in service.endpoints
+        )
+        return [Target(name, None, first, service.port, alternatives=tuple(others))]
     if service.vip is None:
         return []
     probed = service.vip.address

@@ -1,12 +1,15 @@
-"""The process that ``fenceline.bring_up.on_demand`` starts: ``python -m fenceline.provision TOPOLOGY.json [force]``.
+"""The process that ``bring_up.on_demand`` starts: ``python -m fenceline.provision TOPOLOGY.json [force] [ask]``.
 
-Progress goes to standard error, and the message of a failure to standard output.
+Progress goes to standard error, and the message of a failure to standard output. With "ask", a failure of the playbook
+is a ``QUESTION`` among the progress, and the answer on standard input is the topology to go on with.
 """
 
+import json
 import signal
 import sys
 from pathlib import Path
 
+from fenceline.bring_up.on_demand import QUESTION
 from fenceline.core.errors import FencelineError
 from fenceline.core.progress import Progress
 from fenceline.host import rootless
@@ -14,12 +17,19 @@ from fenceline.model.topology import Topology
 from fenceline.provision.build import build
 
 
+def _ask(message: str, ssh_config: Path) -> Topology | None:
+    print(QUESTION + json.dumps([message, str(ssh_config)]), file=sys.stderr, flush=True)
+    answer = sys.stdin.readline().strip()
+    return Topology.model_validate_json(answer) if answer else None
+
+
 def main() -> int:
     """Provision the topology, and return the exit status."""
     signal.signal(signal.SIGTERM, signal.default_int_handler)
     try:
         rootless.reexec_if_unprivileged(sys.orig_argv, network=True)
-        build(Topology.model_validate_json(Path(sys.argv[1]).read_bytes()), Progress(), "force" in sys.argv[2:])
+        blank = Topology.model_validate_json(Path(sys.argv[1]).read_bytes())
+        build(blank, Progress(), "force" in sys.argv[2:], _ask if "ask" in sys.argv[2:] else None)
     except (FencelineError, OSError) as error:
         print(error)
         return 1

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import json
 import re
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from typing import Any, cast
 
 import yaml
@@ -23,37 +23,72 @@ from fenceline.config.formats.source import Source
 from fenceline.config.lint.output import format_text
 from fenceline.config.source.failover_budget import Budget
 from fenceline.config.source.input_files import classify_sources
+from fenceline.core.errors import FencelineError, MachineError
 from fenceline.core.masking import mask
 from fenceline.core.progress import Progress
 from fenceline.core.terminal import one_line
+from fenceline.model.load import merged
+from fenceline.model.provision import OWN_CLIENT
+from fenceline.model.provision_cache import RunningUnit
 from fenceline.model.stack import STACKS
 from fenceline.model.storage import storage_kinds_in
 from fenceline.model.topology_fields import TopologyFields
 from fenceline.provision.services import Services
+from fenceline.stacks.patroni import provisioned as patroni
 
 _SETTLE_TIMEOUT_S = 180
 _HAS_DC = "timeout 10 crmadmin --dc_lookup | grep -q ': .'"
-_PATRONI_FILE = r"cat $(tr '\0' '\n' </proc/$(pgrep -ox patroni)/cmdline | grep -E '\.ya?ml$') </dev/null"
-_PATRONI_API = "http://127.0.0.1:8008/config"
-_PATRONI_SETTINGS = f"curl -fsm 5 {_PATRONI_API}"
+#: Prints, for each running service: its unit, the name of its main process, and the ids of all its processes.
+_LIST_UNITS = """\
+for unit in $(systemctl list-units --plain --no-legend --type=service --state=running | cut -d' ' -f1); do
+    set -- $(grep -l "/$unit\\(/\\|$\\)" /proc/[0-9]*/cgroup 2>/dev/null | cut -d/ -f3 | sort -n)
+    echo $unit $(cat /proc/$(systemctl show --value -p MainPID $unit)/comm || cat /proc/$1/comm) "$@"
+done 2>/dev/null"""
 
 
 @dataclass(frozen=True)
 class Discovery:
-    """The sections of the topology, the ``files`` that the stack needs later, and what will not be tested."""
+    """What discovery proposes. See ``ProvisionResult``. The stack needs the ``files`` later."""
 
-    description: dict[str, Any]
-    budget: Budget
-    files: dict[str, str]
-    not_tested: list[str]
+    description: dict[str, Any] = field(default_factory=dict)
+    budget: Budget | None = None
+    files: dict[str, str] = field(default_factory=dict)
+    guarantees: dict[str, Any] = field(default_factory=dict)
+    password: str = ""
+    problem: str = ""
 
 
 def discover(cluster: ProvisionedCluster, progress: Progress) -> Discovery:
     """Examine the members of the blank ``cluster``, and report the diagnostics of their configuration as progress.
 
+    If they form no cluster that Fenceline knows, the result has the reason. The user can still declare the service.
+
     Raises:
-        FencelineError: If they form no cluster that Fenceline can observe.
+        MachineError: If a member does not answer.
     """
+    try:
+        return _discover(cluster, progress)
+    except MachineError:
+        raise
+    except FencelineError as error:
+        return Discovery(problem=str(error))
+
+
+def running_units(cluster: ProvisionedCluster) -> dict[str, RunningUnit]:
+    """Return the services that run on the first member, by name. Raise FencelineError if it does not answer."""
+    member = Member(cast(RelaySession, cluster.session(cluster.topology.cluster_nodes[0])))
+    lines = re.findall(
+        r"^(\w[\w@.+-]*)\.service (\w[\w@.+-]{0,14})((?: \d+)*)", member.output(_LIST_UNITS), re.MULTILINE
+    )
+    return {
+        unit: RunningUnit(
+            process=process, ports=sorted({each.port for each in member.listeners if str(each.pid) in pids.split()})
+        )
+        for unit, process, pids in lines
+    }
+
+
+def _discover(cluster: ProvisionedCluster, progress: Progress) -> Discovery:
     blank = cluster.topology
 
     def members() -> dict[str, Member]:  # a Member remembers its addresses and sockets
@@ -76,13 +111,16 @@ def discover(cluster: ProvisionedCluster, progress: Progress) -> Discovery:
     with_storage = TopologyFields.model_validate(machines | {"storage": description["storage"]})
     services = Services(cluster, with_storage, project, members, files)
     description["services"] = services.describe(adopted["services"], description["stack"])
+    if any("client" in service for service in description["services"].values()):
+        description["nodes"] = {OWN_CLIENT: {"role": "client"}}
     for text in services.warnings:
         progress(f"warning: {text}")
-    topology = TopologyFields.model_validate(machines | description)
+    topology = TopologyFields.model_validate(merged(machines | description, {"nodes": machines["nodes"]}))
     progress(f"found {topology.stack.kind} with {', '.join(topology.services)}; preparing it for the observers")
-    added = topology.stack.complete_provisioning(topology, {node: cluster.session(node) for node in topology.nodes})
-    not_tested = [one_line(text) for text in (*services.not_tested, *added)]
-    return Discovery(description, project.budget, {CIB: files[CIB]} if CIB in files else {}, not_tested)
+    added = topology.stack.complete_provisioning(topology, {node: cluster.session(node) for node in blank.nodes})
+    description["not_tested"] = [one_line(text) for text in (*services.not_tested, *added)]
+    kept = {CIB: files[CIB]} if CIB in files else {}
+    return Discovery(description, project.budget, kept, services.guarantees, services.password)
 
 
 def _configuration(cluster: ProvisionedCluster, members: dict[str, Member]) -> dict[str, str]:
@@ -102,23 +140,23 @@ def _configuration(cluster: ProvisionedCluster, members: dict[str, Member]) -> d
         cluster.poll(lambda: first.session.run(_HAS_DC, check=False).ok, _SETTLE_TIMEOUT_S, "a DC", interval_s=1.0)
         first.session.run(f"crm_resource --wait --timeout={_SETTLE_TIMEOUT_S}s", _SETTLE_TIMEOUT_S + 30, check=False)
     elif runs("patroni"):
-        cluster.poll(lambda: bool(first.output(_PATRONI_SETTINGS)), _SETTLE_TIMEOUT_S, _PATRONI_API, interval_s=1.0)
-        return {f"{node}/patroni.yml": _patroni_file(node, member, first) for node, member in members.items()}
+        return {f"{node}/patroni.yml": _patroni_file(cluster, member) for node, member in members.items()}
     elif not runs("keepalived"):
-        raise ProvisionError(
-            "neither Pacemaker, keepalived nor Patroni runs on the members: the playbook or script must start the "
-            "cluster; check that provision.groups has the groups of its plays"
-        )
+        raise ProvisionError("neither Pacemaker, keepalived nor Patroni runs on the members")
     return configuration_files(list(members.values()))
 
 
-def _patroni_file(node: str, member: Member, api_member: Member) -> str:
-    """Return the file of ``member``, with the dynamic settings that Patroni on ``api_member`` reports.
+def _patroni_file(cluster: ProvisionedCluster, member: Member) -> str:
+    """Return the file of ``member``, with the dynamic settings that its Patroni reports.
 
     Those in the file count only at the first start. ``patronictl edit-config`` changes them afterwards.
     """
-    document = parse_patroni(Source(f"{node}/patroni.yml", member.session.run(_PATRONI_FILE).out))
-    settings = parse_patroni(Source(_PATRONI_API, api_member.session.run(_PATRONI_SETTINGS).out))
+    document = parse_patroni(Source("patroni.yml", member.session.run(patroni.PRINT_FILE).out))
+    patroni.write_access(member.session, document)
+    cluster.poll(
+        lambda: bool(member.output(patroni.PRINT_SETTINGS)), _SETTLE_TIMEOUT_S, "Patroni's API", interval_s=1.0
+    )
+    settings = parse_patroni(Source("Patroni's API", member.session.run(patroni.PRINT_SETTINGS).out))
     return yaml.safe_dump(document | {"bootstrap": section(document, "bootstrap") | {"dcs": settings}}, sort_keys=False)
 
 

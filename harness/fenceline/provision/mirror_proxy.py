@@ -12,6 +12,7 @@ import re
 import shutil
 import socket
 import socketserver
+import threading
 import urllib.error
 import urllib.request
 from collections.abc import Iterator, Mapping, Sequence
@@ -27,6 +28,8 @@ _TIMEOUT_S = 60
 _PATH = r"(?:dists|pool)(?:/(?:[\w+~:-]|%(?:2b|7e|3a))(?:[\w.+~:-]|%(?:2b|7e|3a))*)+"
 _REQUEST = re.compile(rf"(http://[\w.]+/[\w-]+)/({_PATH})", re.IGNORECASE | re.ASCII)
 _SECURITY_ARCHIVE = f"{DEFAULT_MIRROR}-security"
+#: The hosts for which apt uses the proxy.
+HOSTS = ("deb.debian.org", "security.debian.org")
 _NO_PROXY = ("DIRECT", "false")  # apt-transport-http(1)
 _ALIASES = {"http://security.debian.org/debian-security": _SECURITY_ARCHIVE}
 
@@ -98,10 +101,10 @@ class _Server(socketserver.ThreadingTCPServer):
 
 @contextlib.contextmanager
 def serving(listener: socket.socket, mirrors: Mapping[str, str], executor: Executor) -> Iterator[None]:
-    """Serve the bound socket ``listener`` during the block, in a thread of ``executor`` that has the host's network."""
+    """Serve the bound socket ``listener`` during the block, in the network of the thread of ``executor``."""
     listener.listen()
     with _Server(listener, mirrors) as server:
-        executor.submit(server.serve_forever)
+        executor.submit(lambda: threading.Thread(target=server.serve_forever, daemon=True).start()).result()
         try:
             yield
         finally:

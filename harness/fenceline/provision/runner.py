@@ -9,6 +9,7 @@ import shlex
 import shutil
 import subprocess
 import tarfile
+import tempfile
 from collections.abc import Mapping, Sequence
 from pathlib import Path
 from typing import IO, cast
@@ -23,8 +24,10 @@ from fenceline.core.errors import HostError
 from fenceline.core.paths import create_file
 from fenceline.core.progress import Progress
 from fenceline.core.wait import Deadline
+from fenceline.guest.cloud_init import login_user
 from fenceline.host import process
 from fenceline.machines.network.protocols import HostNetworks
+from fenceline.model.addressing import address
 from fenceline.model.provision import Provision
 from fenceline.model.provision_cache import input_files, tree_hash
 from fenceline.provision.inventory import inventory, script_environment
@@ -140,6 +143,7 @@ class Runner:
 
     def _run_playbook(self) -> int:
         cluster, folder = self._cluster, self._cluster.folder
+        files = Path(tempfile.mkdtemp(dir=folder))  # the playbook may run again
         hosts = inventory(cluster.topology, cluster.bmc_password)
         options = {
             "IdentitiesOnly": "yes",
@@ -151,20 +155,20 @@ class Runner:
         }
         # As extra variables, these also override the login for the real hosts in the project's group_vars.
         connection = {
-            "ansible_user": "root",
+            "ansible_user": "{{ fenceline_user | default('root') }}",
             "ansible_port": 22,
             "ansible_ssh_private_key_file": str(folder / "id_ed25519"),
             "ansible_ssh_args": shlex.join(["-F", "none", *(f"-o{name}={value}" for name, value in options.items())]),
         }
-        variables = create_file(folder, "variables.json", json.dumps(connection | self._provision.variables), 0o600)
+        variables = create_file(files, "variables.json", json.dumps(connection | self._provision.variables), 0o600)
         command = [
             "ansible-playbook",
-            f"--inventory={create_file(folder, 'inventory.json', json.dumps(hosts), 0o600)}",
+            f"--inventory={create_file(files, 'inventory.json', json.dumps(hosts), 0o600)}",
             f"--extra-vars=@{variables}",
             *self._provision.arguments,
             str(self._provision.program),
         ]
-        defaults = {"ANSIBLE_PIPELINING": "1", "ANSIBLE_TIMEOUT": "60"}
+        defaults = {"ANSIBLE_PIPELINING": "1", "ANSIBLE_TIMEOUT": f"{60 * cluster.clock.time_scale:.0f}"}
         output = {"ANSIBLE_STDOUT_CALLBACK": "default", "ANSIBLE_NOCOLOR": "1", "ANSIBLE_FORCE_COLOR": "0"}
         # Cached facts would be those of the real hosts, and must not be replaced by those of these machines.
         fixed = {"ANSIBLE_CACHE_PLUGIN": "memory", "ANSIBLE_NOCOWS": "1", "PYTHONUNBUFFERED": "1"}
@@ -177,14 +181,17 @@ class Runner:
         session = cluster.session(first)
         session.run("umask 077; cat >/run/fenceline-key", text=(folder / "id_ed25519").read_text())
         settings = "IdentityFile /run/fenceline-key\nStrictHostKeyChecking no\nLogLevel ERROR\n"
-        session.run(f"cat >{SCRIPT_SSH_CONFIG}", text=settings)
+        for node in cluster.topology.provisioned_nodes:
+            addresses = (address(cluster.topology, node, name) for name in cluster.topology.networks_of(node))
+            settings += f"Host {node} {' '.join(map(str, addresses))}\nUser {login_user(cluster.topology, node)}\n"
+        session.run(f"install -D -m 644 /dev/stdin {SCRIPT_SSH_CONFIG}", text=settings)
         with tarfile.open(folder / "inputs.tar", "w", dereference=True) as archive:
             for name, path in input_files(self._provision).items():
                 archive.add(path, name)
         variables = script_environment(cluster.topology, cluster.bmc_password) | {"DEBIAN_FRONTEND": "noninteractive"}
         call = ["env", *(f"{name}={value}" for name, value in variables.items()), f"./{program.name}"]
         line = (
-            f"mkdir {_SCRIPT_FOLDER} && cd {_SCRIPT_FOLDER} && tar -x --no-same-owner && "
+            f"mkdir -p {_SCRIPT_FOLDER} && cd {_SCRIPT_FOLDER} && tar -x --no-same-owner && "
             f"chmod +x {shlex.quote(call[-1])} && {shlex.join([*call, *self._provision.arguments])} </dev/null"
         )
         with (folder / "inputs.tar").open("rb") as inputs:
@@ -194,7 +201,7 @@ class Runner:
         self, command: Sequence[str], environment: Mapping[str, str], shown: str, stdin: IO[bytes] | None = None
     ) -> int:
         """Run ``command``, and return its exit status. Lines that match the pattern ``shown`` are progress."""
-        journal, deadline = self._cluster.journal, Deadline(HOST_CLOCK, self._provision.timeout)
+        journal, deadline = self._cluster.journal, Deadline(self._cluster.clock, self._provision.timeout)
         with (
             self._log.open("wb", buffering=0) as log,
             self._log.open(errors="replace") as reader,

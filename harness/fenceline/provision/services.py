@@ -12,18 +12,24 @@ from collections.abc import Callable, Iterator, Mapping
 from itertools import product
 from typing import Any
 
+import yaml
+
+from fenceline.applications.nfs_server import NfsServer
 from fenceline.attach.discovery import Listener, Member
 from fenceline.bring_up.cluster import ProvisionedCluster
 from fenceline.bring_up.on_demand import ProvisionError
 from fenceline.config.adopt.adopted_project import Project
+from fenceline.config.adopt.software.nfs import mounted_path
 from fenceline.config.adopt.stubs import ADDRESS_PROBE_PORT
 from fenceline.core.terminal import one_line
 from fenceline.model.addressing import address, service_subnet, with_ipv6
 from fenceline.model.filesystems import CLUSTER_FILESYSTEMS
 from fenceline.model.probes import UNCONFIRMED
+from fenceline.model.provision import OWN_CLIENT
+from fenceline.model.provisioned_services import DATABASE_PROBES
 from fenceline.model.storage import storage_kinds, storage_kinds_in
 from fenceline.model.topology_fields import TopologyFields
-from fenceline.provision.inventory import free_service_addresses
+from fenceline.stacks.patroni import provisioned as patroni
 
 Entry = dict[str, Any]
 _ADDRESS_TIMEOUT_S = 60.0
@@ -36,6 +42,7 @@ _PROBES = {
     "pgsql": {"ready": "pgsql"},
     "redis": {"redis": "PING"},
 }
+_CLIENT_FOLDER = "fenceline"
 _WEB_PORTS = (80, 443)
 _PROCESS_NAME = re.compile(r"[\w.+-]{1,15}")
 
@@ -50,6 +57,8 @@ class Services:
 
     Attributes:
         not_tested: What runs, but is not observed.
+        guarantees: By service, what its database promises.
+        password: That of the discovered login, if there is one.
         warnings: What will probably keep the cluster from being healthy.
     """
 
@@ -67,6 +76,8 @@ class Services:
         self._resources = project.config.cib.resources if project.config.cib else []
         self._cloned_ports: list[int] = []
         self.not_tested: list[str] = []
+        self.guarantees: dict[str, Any] = {}
+        self.password = ""
         self.warnings: list[str] = []
 
     def describe(self, services: dict[str, Any], stack: dict[str, Any]) -> dict[str, Any]:
@@ -83,9 +94,10 @@ class Services:
                 entry.pop("probe_port", None)
         self._wait_for([entry["address"] for service in services.values() for entry in _entries(service, "vip")])
         for name, service in list(services.items()):
-            # Fenceline's clients of databases and file servers have no login.
-            for key in ("client", "guarantees"):
-                service.pop(key, None)
+            if "guarantees" in service:
+                self.guarantees[name] = service.pop("guarantees")
+            if "client" in service:
+                self._prepare_client(service)
             service["group"] = [new for entry in service["group"] for new in self._entry(service, entry)]
             if not service["group"]:
                 _remove(name, services, stack)
@@ -143,12 +155,24 @@ class Services:
             yield from self._filesystem(entry)
         elif entry["kind"] == "virtual-server":
             yield entry | {"real_servers": self._real_servers()}
-        elif entry["kind"] == "vip":
+        elif entry["kind"] in ("vip", "export") or entry.get("name") == NfsServer.name:
             yield entry
         elif entry["kind"] == "resource":
             application = self._application(service, entry)
             if "port" in application or self._stack.manages_resources:
                 yield application
+
+    def _prepare_client(self, service: dict[str, Any]) -> None:
+        """Make the client of a file server or a target Fenceline's own machine, with a folder that it may write to."""
+        client = service["client"]
+        client["node"] = OWN_CLIENT
+        if "path" not in client:
+            return
+        exports = [each for each in self._resources if each.type == "exportfs"]
+        export = next(each for each in exports if mounted_path([each], exports) == client["path"])
+        folder = f"{export.value('directory').rstrip('/')}/{_CLIENT_FOLDER}"
+        self._hosts(service)[0].session.run(["install", "-d", "-m", "777", folder])
+        client["path"] = f"{client['path'].rstrip('/')}/{_CLIENT_FOLDER}"
 
     def _filesystem(self, entry: Entry) -> Iterator[Entry]:
         topology, mountpoint = self._topology, entry["mountpoint"]
@@ -205,7 +229,11 @@ class Services:
         Otherwise a missing colocation would give two services that pass, although no client is served.
         """
         single = {name: service for name, service in services.items() if service.get("active") != "all"}
-        addresses = [name for name, service in single.items() if _vip(service) and not _listening(service)]
+        addresses = [
+            name
+            for name, service in single.items()
+            if _vip(service) and not (_listening(service) or "client" in service)
+        ]
         applications = [name for name, service in single.items() if not _vip(service) and _listening(service)]
         if len(addresses) == len(applications) == 1:
             services[addresses[0]]["group"] += services[applications[0]]["group"]
@@ -214,7 +242,7 @@ class Services:
 
     def _add_probe(self, name: str, service: dict[str, Any], services: dict[str, Any]) -> None:
         vip, holder = _vip(service), self._hosts(service)[0]
-        if (not vip and service.get("active") != "all") or _entries(service, "virtual-server"):
+        if (not vip and service.get("active") != "all") or _entries(service, "virtual-server") or "client" in service:
             return
         if not _entries(service, "resource"):  # its own application may use UDP, or not listen yet
             service["group"] += self._unmanaged_application(name, holder, service, services)
@@ -253,8 +281,8 @@ class Services:
         return [{"kind": "resource", "agent": f"systemd:{units[0] if units else listener.process}"} | _socket(listener)]
 
     def _database(self, services: dict[str, Any]) -> dict[str, Any]:
-        """Describe a replicated database. Without an address of its own, it gets a free one."""
-        (service,), subnet = services.values(), service_subnet(self._topology)
+        """Describe Patroni's database. Clients use a floating address or the members, through HAProxy if it runs."""
+        ((name, service),), subnet = services.items(), service_subnet(self._topology)
         if any(member.output("pgrep -x 'keepalived|vip-manager'") for member in self._members.values()):
 
             def has_address() -> bool:
@@ -264,16 +292,28 @@ class Services:
             self._cluster.poll(has_address, _ADDRESS_TIMEOUT_S, "a member to have a floating address", interval_s=1.0)
         own = [each for each in self._floating_addresses() if ipaddress.ip_address(each) in subnet]
         database, vip = service["group"]
-        database |= {"local_disk": None, "setup": [], "packages": []}
-        vip["address"] = (own or free_service_addresses(self._cluster.topology))[0]
-        sockets = [each for member in self._members.values() for each in _applications(member)]
-        database["port"] = next((each.port for each in sockets if each.process == "postgres"), 5432)
+        first = next(iter(self._members.values()))
+        document = yaml.safe_load(next(iter(self._files.values())))
+        login, self.password = patroni.superuser(document)
+        port = next((each.port for each in _applications(first) if each.process == "postgres"), 5432)
+        database |= {"local_disk": None, "setup": [], "packages": [], "port": port, "login": login}
+        database |= {"probe": {"pgsql": DATABASE_PROBES["pgsql"]}}
+        if proxy_port := patroni.primary_port(
+            first.output("pgrep -x haproxy >/dev/null && cat /etc/haproxy/haproxy.cfg")
+        ):
+            database["client_port"] = proxy_port
+        if own:
+            vip["address"] = own[0]
+        else:
+            service["group"], service["endpoints"] = [database], list(self._members)
+        self.guarantees[name] = service.pop("guarantees")
         self._name_unobserved(services)
         return services
 
     def _name_unobserved(self, services: dict[str, Any]) -> None:
         entries = [entry for service in services.values() for entry in service["group"]]
-        probed = [entry.get("port") for entry in entries if entry.keys() & {"probe", "daemon", "real_servers"}]
+        used = [entry for entry in entries if entry.keys() & {"probe", "daemon", "real_servers", "grace"}]
+        probed = [entry.get(key) for entry in used for key in ("port", "client_port")]
         sockets = [each for member in self._members.values() for each in _applications(member)]
         self.not_tested += dict.fromkeys(
             f"whether {each.process} answers on port {each.port}: no client probes it"

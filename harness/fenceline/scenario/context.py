@@ -20,6 +20,7 @@ from fenceline.model.load import load_with_overrides, stable_name
 from fenceline.model.topology import Topology
 from fenceline.model.variation import varied_changes
 from fenceline.model.verdict import Judgement
+from fenceline.observe.declared_records import vip_owner
 from fenceline.scenario.anchors import Anchors
 from fenceline.scenario.ending import heal_and_recover, reason_to_skip_recovery, settle
 from fenceline.scenario.faults import ScenarioFaults
@@ -127,6 +128,8 @@ class ScenarioContext:
         active = "" if is_clone else self.cluster.services.serving(service)
         synchronous = self.cluster.stack.synchronous_replicas(active) if topology.is_replicated(service) else ()
         self._roles = assign_roles(topology, service, active, synchronous)
+        if topology.stack.leader_command and (vip := topology.services[service].vip):
+            self._roles["the node that holds the VIP"] = vip_owner(self.cluster, str(vip.address)) or active
 
     @property
     def clock(self) -> Clock:

@@ -13,8 +13,8 @@ THE_DC = "the DC"
 _ORDINALS = ("first", "second", "third", "fourth")
 #: A regular expression for all roles that a topology may have. Its groups are not nested.
 ROLE = (
-    rf"{THE_DC}|the (?:{'|'.join(_ORDINALS)}) (?:node|standby|replica|real server)|the storage host(?: \d+)?"
-    r"|the (?:active node|node that holds the VIP|standby|primary|replica|client|quorum device)"
+    rf"{THE_DC}|the (?:{'|'.join(_ORDINALS)}) (?:node|standby|replica|follower|real server)|the storage host(?: \d+)?"
+    r"|the (?:active node|node that holds the VIP|standby|primary|replica|leader|follower|client|quorum device)"
     r'|the node that serves (?:"[^"]+" )?now'
 )
 
@@ -34,6 +34,10 @@ def assign_roles(topology: Topology, service: str, active: str, synchronous: Col
         if topology.is_replicated(service):
             others.sort(key=lambda node: node in synchronous)
             node_by_role |= zip(("the primary", "the replica", "the second replica"), (active, *others), strict=False)
+        if topology.stack.leader_command:
+            node_by_role |= zip(("the leader", "the follower", "the second follower"), (active, *others), strict=False)
+        if topology.services[service].endpoints:
+            del node_by_role["the node that holds the VIP"]
     for number, node in enumerate(topology.nodes_with("storage"), 1):
         node_by_role["the storage host" if number == 1 else f"the storage host {number}"] = node
     for ordinal, node in zip(_ORDINALS[:3], topology.nodes_with("real-server"), strict=False):

@@ -4,6 +4,7 @@ Capabilities follow from the topology alone, so a scenario that needs more is re
 starts.
 
 - ``DC``: the members elect one node that decides for all.
+- ``leader``: a command tells which member leads the service.
 - ``move``, ``ban``, ``standby``, ``node maintenance``: an administrator has these commands.
 - ``quorum``, ``fencing``, ``quorum device``, ``PDU``: the cluster has these.
 - ``stop without quorum``: a node without quorum must stop its services, so its policy is not ignore or freeze.
@@ -71,7 +72,7 @@ def agent_file(service: Service) -> str | None:
 def components(topology: Topology) -> tuple[str, ...]:
     """Return the units of the stack that can be stopped on their own. A stack with a single unit has none."""
     units = topology.stack.base_units
-    return units if len(units) > 1 else ()
+    return units if len(units) > 1 and topology.stack.is_known else ()
 
 
 def packet_kinds(topology: Topology) -> frozenset[str]:
@@ -97,8 +98,8 @@ def capabilities_of(topology: Topology) -> frozenset[str]:
         names.add("restart")
     if "quorum" in names and topology.stack.quorum.without_quorum not in ("ignore", "freeze"):
         names.add("stop without quorum")
-    if topology.stack.has_leader:
-        names.add("DC")
+    names |= {"DC"} if topology.stack.has_leader else set()
+    names |= {"leader"} if topology.stack.leader_command else set()
     if topology.fencing.method != "none":
         names.add("fencing")
     if IPMI in topology.fencing.devices:

@@ -1,7 +1,7 @@
 """What the stacks that manage one replicated database, such as Patroni and Redis Sentinel, have in common.
 
-They elect a primary but move no address. So keepalived runs beside them, and holds the VIP where a check says that the
-node is the primary.
+They elect a primary but move no address. In the clusters that Fenceline sets up, keepalived runs beside them, and holds
+the VIP where a check says that the node is the primary. A provisioned cluster has the user's own way to the primary.
 """
 
 from __future__ import annotations
@@ -109,10 +109,10 @@ class ReplicatingStack(SessionStack):
         candidates = [node for node in nodes if node not in {*ineligible, state.coordinator}]
         if not candidates:
             return dict.fromkeys(self.topology.services, f"{self.name} would promote none of the replicas")
-        # The user's playbook may move the VIP by other means.
-        check = "systemctl is-active keepalived" + " || ! command -v keepalived" * self.topology.stack.provisioned
+        if self.topology.stack.provisioned:
+            return {}
         for node in candidates:
-            if self._sessions[node].run(check, within=10.0, check=False).status:
+            if self._sessions[node].run("systemctl is-active keepalived", within=10.0, check=False).status:
                 return dict.fromkeys(self.topology.services, f"keepalived is not running on {node} to take the VIP")
         return {}
 
@@ -147,18 +147,21 @@ def cluster_state(topology: Topology, statuses: Mapping[str, MemberStatus], seen
     view = statuses[seen_by]
     ((name, service),) = topology.services.items()
 
-    def resource(kind: str, agent: str, nodes: tuple[str, ...]) -> ResourceState:
+    def resource(kind: str, agent: str, nodes: tuple[str, ...], group: str | None) -> ResourceState:
         role = "Started" if nodes else "Stopped"
-        return ResourceState(f"{name}-{kind}", agent, role, nodes, bool(nodes), False, not view.is_paused, name)
+        return ResourceState(f"{name}-{kind}", agent, role, nodes, bool(nodes), False, not view.is_paused, group)
 
-    holders = tuple(node for node, status in statuses.items() if str(service.required_vip.address) in status.addresses)
     primaries = (view.primary,) if view.primary and view.primary in view.online else ()
+    resources = [resource("primary", topology.stack.kind, primaries, name)]
+    if service.vip:
+        holders = tuple(node for node, status in statuses.items() if str(service.vip.address) in status.addresses)
+        resources.append(resource("vip", "keepalived", holders, None if topology.stack.leader_command else name))
     return ClusterState(
         seen_by,
         view.quorate,
         view.primary,
         tuple(MemberState(node, node in view.online) for node in topology.cluster_nodes),
-        (resource("primary", topology.stack.kind, primaries), resource("vip", "keepalived", holders)),
+        tuple(resources),
         maintenance=view.is_paused,
     )
 
@@ -208,6 +211,8 @@ vrrp_instance primary {{
 
 def vip_waits(failure: Failure, primary: str, since: Span) -> Iterator[Wait]:
     """Yield the time ``since`` its promotion in which the new ``primary`` did not have the VIP."""
+    if failure.history.topology.stack.leader_command:  # the address does not follow it
+        return
     held = failure.history.held(vip_key(failure.history.topology.services[failure.service]), primary)
     lines = failure.new_lines.ranked(failure.span, primary)
     said = cited(next((line for line in lines if "keepalived" in (line.source + line.line).lower()), None))

@@ -121,3 +121,40 @@ def test_the_stream_is_followed_and_its_end_is_reported():
     DrbdWatch(report, (sys.executable, "-c", "print('exists -')")).start()
     assert ended.wait(WAIT_TIMEOUT_S)
     assert reported[:2] == ["exists -\n", None]
+
+
+#: Written from drbdsetup(8) of DRBD 9, "events2". No DRBD 9 has been run.
+DRBD_9 = """\
+exists resource name:r0 role:Primary suspended:no force-io-failures:no may_promote:no promotion_score:10102
+exists connection name:r0 peer-node-id:1 conn-name:bravo.example.org connection:Connected role:Secondary
+exists connection name:r0 peer-node-id:2 conn-name:arbiter connection:Connecting role:Unknown
+exists device name:r0 volume:0 minor:0 backing_dev:/dev/vdc disk:UpToDate client:no quorum:yes
+exists peer-device name:r0 peer-node-id:1 conn-name:bravo.example.org volume:0 replication:Established \
+peer-disk:UpToDate peer-client:no resync-suspended:no
+exists peer-device name:r0 peer-node-id:2 conn-name:arbiter volume:0 replication:Off peer-disk:Diskless peer-client:yes
+exists path name:r0 peer-node-id:1 conn-name:bravo.example.org local:ipv4:10.0.0.1:7789 peer:ipv4:10.0.0.2:7789 \
+established:yes
+exists -
+"""
+
+
+def test_drbd_9_is_read_without_its_tie_breaker():
+    state = DrbdState({"r0": 0}, ["alpha", "bravo"])
+    for line in DRBD_9.splitlines():
+        state.feed(line)
+    assert dict(state.snapshot()) == {
+        "drbd.role": {"resource": "r0", "role": "Primary"},
+        "drbd.connection": {"resource": "r0", "connection": "Connected", "peer_role": "Secondary"},
+        "drbd.disk": {"resource": "r0", "disk": "UpToDate", "peer_disk": "UpToDate", "replication": "Established"},
+    }
+    (lost,) = state.feed("change connection name:r0 peer-node-id:1 conn-name:bravo connection:Timeout role:Unknown")
+    assert lost[1]["connection"] == "Timeout"
+    statistics = "exists statistics name:r0 peer-node-id:1 conn-name:bravo volume:0 replication:Off out-of-sync:12"
+    assert state.feed(statistics) == [("drbd.oos", {"resource": "r0", "kib": 12})]
+
+
+def test_the_nameless_peer_of_drbd_8_is_a_member():
+    state = DrbdState({"r0": 0}, ["alpha", "bravo"])
+    for line in FIRST.splitlines():
+        state.feed(line)
+    assert dict(state.snapshot())["drbd.disk"]["peer_disk"] == "UpToDate"

@@ -43,6 +43,11 @@ def add_provision(commands: Commands) -> None:
         "--feature", metavar="FILE", help="write the cluster's acceptance scenarios to this new file"
     )
     provision.add_argument("--force", action="store_true", help="run it again, for example to get updated packages")
+    provision.add_argument(
+        "--keep",
+        action="store_true",
+        help="if it fails, keep the machines for a shell, and to continue on them (the default in a terminal)",
+    )
     provision.set_defaults(needs_supported_host=True)
 
 

@@ -14,6 +14,10 @@ def add_doctor(commands: Commands) -> None:
         "doctor", lazy("host", "doctor"), "check what this host supports, and show how to install what is missing"
     )
     add_json(doctor)
+    doctor.add_argument(
+        "--image", metavar="FILE", help="instead, boot this cloud image and check that it can be a node"
+    )
+    doctor.add_argument("--firmware", choices=("uefi", "bios"), default="uefi", help="for --image (default: uefi)")
     doctor.set_defaults(needs_supported_host=True)
 
 
@@ -70,12 +74,6 @@ def add_image(commands: Commands) -> None:
     add_json(prune)
     _add_guest_options(prune)
     image.add("path", lazy("host", "image_path"), "print the folder of the guest image")
-    image.add(
-        "unit",
-        lazy("host", "image_unit"),
-        "print the systemd unit that your own image needs if its systemd is older than 256",
-        "Save it in the image as /etc/systemd/system/fenceline-seed.service, and enable it.",
-    )
     key = image.add(
         "key",
         lazy("host", "image_key"),

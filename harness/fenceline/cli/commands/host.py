@@ -21,10 +21,15 @@ if TYPE_CHECKING:
 
 
 def doctor(args: argparse.Namespace) -> int:
-    """Print what this host supports and what is missing."""
+    """Print what this host supports and what is missing, or check a cloud image."""
     from fenceline.machines.doctor.host_info import HostInfo
     from fenceline.machines.doctor.report import format_report, run_checks
 
+    if args.image:
+        from fenceline.provision.image_check import check_image
+
+        check_image(Path(args.image), args.firmware, lambda line: print(line, flush=True))
+        return 0
     diagnosis = run_checks(HostInfo())
     if args.json:
         print_json(diagnosis)
@@ -123,14 +128,6 @@ def image_path(args: argparse.Namespace) -> int:
     if image is None:
         raise HostError(f"the guest image {recipe_key()} is not in the cache; build it: fenceline image build")
     print(image.rootfs.parent)
-    return 0
-
-
-def image_unit(args: argparse.Namespace) -> int:
-    """Print the systemd unit that applies a node's configuration in a user's own image."""
-    from fenceline.guest.user_image import unpack_unit
-
-    print(unpack_unit(), end="")
     return 0
 
 

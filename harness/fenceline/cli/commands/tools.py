@@ -166,8 +166,7 @@ def inventory(args: argparse.Namespace) -> int:
     groups = {
         "all": {
             "vars": {
-                "ansible_user": "root",
-                "ansible_python_interpreter": "/usr/bin/python3",
+                "ansible_python_interpreter": "auto_silent",
                 "ansible_ssh_common_args": f"-F {info.folder}/{SSH_CONFIG}",
             },
             "children": {

@@ -136,7 +136,7 @@ class Budget:
         end = f"set to {self.total:g} s by --budget" if self.is_explicit else f"with a 25 % margin {self.node_loss:g} s"
         if self.restart is not None:
             end += f"; for {self.restart.label}, {self.total:g} s"
-        return f"{text or 'nothing'} = {self.sum:g} s; {end}"
+        return f"{text} = {self.sum:g} s; {end}" if text else end
 
 
 def failover_budget(config: SourceConfig, explicit: str | None = None, durations: Durations = REAL_SERVERS) -> Budget:

@@ -84,7 +84,7 @@ def _main_daemon(topology: Topology, node: str) -> str:
     stack = topology.stack
     if node in topology.nodes_with("remote"):
         return "|".join(stack.known_daemons[name] for name in sorted(stack.remote_daemons))
-    return stack.first_process
+    return stack.first_process or stack.daemons(topology)[stack.member_units(topology)[-1]]
 
 
 def _systemctl(cluster: ClusterHandle, nodes: Sequence[str], action: str) -> None:
@@ -288,7 +288,7 @@ class ComponentStop(OnNode, _SoftwareFault):
             command = (
                 f"systemctl mask --runtime --quiet {unit}.service; systemctl kill --kill-who=all --signal=KILL {unit}"
             )
-        elif unit == cluster.topology.stack.units(cluster.topology)[-1]:
+        elif unit == cluster.topology.stack.member_units(cluster.topology)[-1]:
             command = f"systemctl --no-block stop {unit}"
         else:
             # systemctl stop would stop the dependent units first. SIGTERM makes only this one exit cleanly.
@@ -490,6 +490,8 @@ class NearQuorum(OnCluster, _SoftwareFault):
         views = [set(running)] if is_quorate or cluster.topology.stack.on_corosync else [set(running), set()]
 
         def is_settled() -> bool:
+            if not cluster.topology.stack.is_known:
+                return not is_quorate or bool(set(cluster.agents.leaders()).intersection(running))
             reports = [cluster.agents.quorum_of(node) for node in running]
             return all(
                 report is not None and set(report["members"]) in views and report["quorate"] is is_quorate

@@ -227,8 +227,10 @@ class ServiceKill(OneShot, OnNode):
         return {"port": port, "closed_after_s": round(waited, 3)}
 
     def claims(self, topology: Topology) -> frozenset[Claim]:
-        """Return the application if the stack only moves addresses. Other stacks restart it themselves."""
+        """Return the application, unless the stack restarts it itself."""
         daemon = topology.services[self.service].daemon
+        if daemon and not topology.stack.is_known:
+            return frozenset({_killed(UnitOf(self.node, daemon.agent.removeprefix("systemd:")))})
         stays_down = topology.stack.moves_addresses_only
         return frozenset({_killed(UnitOf(self.node, daemon.name))} if daemon and stays_down else ())
 
@@ -246,5 +248,5 @@ class ServiceKill(OneShot, OnNode):
 
     def confirm_healed(self, cluster: ClusterHandle) -> dict[str, Any]:
         # "its start": healing started the application.
-        is_started = cluster.topology.stack.moves_addresses_only
+        is_started = self.claims(cluster.topology)
         return {"healed_by": "its start" if is_started else "nothing: left to the cluster"}

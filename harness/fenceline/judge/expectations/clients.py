@@ -21,8 +21,8 @@ from fenceline.judge.timeline.incidents import incidents
 from fenceline.judge.timeline.intervals import FOREVER, Span, to_ns
 from fenceline.judge.timeline.node_states import ON, reported_state
 from fenceline.judge.timeline.outages import endpoint_outages, service_outages
-from fenceline.judge.timeline.requests import DIRECT, LONG_GAP_NS, ROUTED, SLOW_NS, WRITES, requests_of
-from fenceline.judge.timeline.resources import describe_resource, resource_keys, serves_clients, vip_key
+from fenceline.judge.timeline.requests import DIRECT, LONG_GAP_NS, ROUTED, SLOW_NS, WRITES, is_relayed, requests_of
+from fenceline.judge.timeline.resources import LEADER, describe_resource, owner_key, resource_keys, serves_clients
 from fenceline.model.event import (
     Address,
     Burst,
@@ -50,16 +50,17 @@ _DOWNTIME_MARGIN_NS = 12 * SECOND
 def responder(history: History, reply: Request) -> str | None:
     """Return the node that served ``reply``, or None if that is unknown.
 
-    That is the running holder of the VIP if the reply comes from a real server or names no node, as with a TCP probe.
+    That is the running holder of ``owner_key`` if the reply is relayed or names no node, as with a TCP probe.
     """
-    service, ns = history.topology.services[reply.service], reply.sent_ns
-    named = None if service.real_servers else reply.sender or reply.recipient
-    holders = (held.node for held in reversed(history.held(vip_key(service))) if held.span.holds_at(ns))
+    key, ns = owner_key(history.topology, reply.service), reply.sent_ns
+    named = None if is_relayed(history.topology, reply.service) else reply.sender or reply.recipient
+    holders = (held.node for held in reversed(history.held(key)) if held.span.holds_at(ns))
     return named or first(node for node in holders if history.power_at(node, ns) == ON)
 
 
 def _is_from(history: History, reply: Request, node: str) -> bool:
-    return node in (reply.sender, responder(history, reply))
+    sender = None if history.topology.stack.leader_command else reply.sender
+    return node in (sender, responder(history, reply))
 
 
 def good_replies(history: History, service: str, since_ns: int, kind: str = DIRECT) -> Iterator[Request]:
@@ -316,10 +317,14 @@ def _takeovers(history: History, service: str, node: str, span: Span) -> Iterato
     settings = history.topology.services[service]
     for reply in (reply for reply in good_replies(history, service, span.start_ns) if reply.sent_ns in span):
         # A request that waited for a restart was sent while no node had the VIP.
-        if (other := responder(history, reply)) and node not in (other, reply.sender):
+        if (other := responder(history, reply)) and not _is_from(history, reply, node):
             yield reply.t_ns, f"{service} was answered by {reply.sender if node in settings.real_servers else other}"
             break
-    must_hold_vips = settings.active == "one" and node not in settings.real_servers
+    for held in history.held(LEADER):
+        if held.node != node and held.span.start_ns in span:
+            yield held.span.start_ns, f"{held.node} became the leader"
+    is_owned_by_vip = owner_key(history.topology, service) != LEADER
+    must_hold_vips = settings.active == "one" and node not in settings.real_servers and is_owned_by_vip
     vips = {str(vip.address) for vip in settings.vips if must_hold_vips}
     for address in history.of(Address, during=span):
         if address.present and address.ip in vips and address.node != node:
@@ -402,11 +407,12 @@ def _interruptions(history: History, window: Expectation, service: str) -> Itera
         senders |= {probe.sender} if probe.ok else set()
         if not probe.ok:
             yield Span(probe.sent_ns, probe.t_ns), f"a client got no answer ({probe.error})"
-        elif len(senders) > 1 and settings.active == "one" and not settings.real_servers:
+        elif len(senders) > 1 and settings.active == "one" and not is_relayed(history.topology, service):
             yield Span(probe.t_ns, probe.t_ns), f"answers came from {', '.join(sorted(map(str, senders)))}"
     # A proxy runs on every director, so its restart on a standby interrupts no client.
     keys = [key for key in resource_keys(settings) if key[0] != "listen" or not settings.real_servers]
-    for event in history.events_of("mount", "address", "listen"):
+    keys = [LEADER] if history.topology.stack.leader_command else keys
+    for event in history.events_of("mount", "address", "listen", "leader"):
         key, is_present = reported_state(event) or (("", ""), None)
         node = str(event.node)
         # Only a change counts that certainly came after the action, given its error bound.

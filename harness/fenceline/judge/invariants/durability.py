@@ -42,8 +42,8 @@ _REPLICATED_NS = SECOND
     violated_when=(
         "A write that the database, an application with `records`, or the ledger service (Fenceline's test "
         "application, which appends numbered records to a file) had acknowledged was missing, duplicated or out of "
-        "order when the data was read back. The order of `records` is not checked. A "
-        "database whose `guarantees` have an `rpo` may lose the last writes of that time when another node is "
+        "order when the data was read back. The order of `records` is not checked. A service whose `guarantees` or "
+        "`records` have an `rpo` may lose the last writes of that time when another node is "
         "promoted. Data from before the run must always survive."
     ),
 )
@@ -196,8 +196,8 @@ class _Read:
         """Return the exemptions that the RPO or the storage gives for the ``lost`` writes, or why there are none."""
         history, settings = self._history, self._history.topology.services[self._service]
         acknowledged, filesystem = acknowledged_before(history, self._read), settings.filesystem
-        if settings.guarantees and settings.guarantees.rpo:
-            return within_rpo(history, self._service, settings.guarantees.rpo, lost, acknowledged)
+        if settings.rpo_s:
+            return within_rpo(history, self._service, settings.rpo_s, lost, acknowledged)
         for kind in storage_kinds():
             if filesystem and (disk := filesystem.disks.get(kind.disk_field)):
                 return kind.allowed_loss(history, disk, self._service, lost, acknowledged)

@@ -36,6 +36,7 @@ class MissingFailback:
 
 @invariant(
     "failback",
+    needs_known_stack=True,
     harm=Harm.PLACEMENT,
     order=185,
     needs_healing=True,

@@ -57,7 +57,7 @@ def healthy_cluster_fences_nobody(history: History) -> CheckResult:
         )
     for request in cut_requests(history, during=healthy):
         add("fencing-requested", request.node, request.t_ns, describe_request(history, request), request)
-    for key in (key for key in all_resource_keys(history.topology) if key[0] in ("mount", "address")):
+    for key in (key for key in all_resource_keys(history.topology) if key[0] in ("mount", "address", "leader")):
         for earlier, later in pairwise(history.held(key)):
             if later.node != earlier.node and (ns := later.span.start_ns) in healthy:
                 action = f"{later.node} {describe_start(key)} at {history.at(ns)}, which {earlier.node} had"

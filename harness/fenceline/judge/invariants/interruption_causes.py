@@ -24,6 +24,7 @@ from fenceline.model.verdict import CheckResult, Harm
 
 @invariant(
     "moved only for cause",
+    needs_known_stack=True,
     harm=Harm.INTERRUPTION,
     order=170,
     violated_when=(

@@ -40,6 +40,7 @@ _MIN_BURST_LENGTH = 3
 
 @invariant(
     "membership settles",
+    needs_known_stack=True,
     harm=Harm.NO_RECOVERY,
     order=200,
     step_text="the membership settled",

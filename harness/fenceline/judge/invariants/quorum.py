@@ -15,6 +15,7 @@ from fenceline.judge.timeline.intervals import Interval, IntervalSet, Span, is_a
 from fenceline.judge.timeline.quorum import inquorate_intervals
 from fenceline.judge.timeline.resource_actions import action_begun, resource_names
 from fenceline.judge.timeline.resources import (
+    LEADER,
     all_resource_keys,
     describe_start,
     keys_on_every_member,
@@ -30,6 +31,7 @@ _CHECKS_S = 3.0
 
 @invariant(
     "no service without quorum",
+    needs_known_stack=True,
     harm=Harm.NO_QUORUM,
     order=70,
     safety=True,
@@ -58,6 +60,7 @@ def no_service_without_quorum(history: History) -> CheckResult:
         tally.add(Verdict.UNKNOWN, history.ready_ns, "no node reported its quorum")
     # If the application runs on every member, only the address counts.
     keys = [key for key in all_resource_keys(topology) if key not in keys_on_every_member(topology)]
+    keys = [LEADER] if topology.stack.leader_command else keys  # a proxy's address needs no quorum
     intervals = inquorate_intervals(history)
     for inquorate in intervals:
         # In the time to stop, it does not matter whether quorum had already returned within the error bound.
@@ -163,7 +166,9 @@ def _judge_stop(history: History, tally: Tally, inquorate: Interval, held: Inter
 
 def _unmanaged(history: History, held: Interval) -> Iterator[ExemptionUse]:
     """Yield the times at which a fault kept the service of the resource ``held`` unmanaged."""
-    services = {name for name, service in history.topology.services.items() if held.key in resource_keys(service)}
+    services = {
+        name for name, service in history.topology.services.items() if held.key in (LEADER, *resource_keys(service))
+    }
     if held.key[0] == "primary":
         services |= services_on(history.topology, str(held.key[1]))
     for record, name in product(fault_records(history), sorted(services)):

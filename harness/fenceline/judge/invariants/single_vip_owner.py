@@ -8,7 +8,7 @@ from fenceline.judge.exemptions.vrrp import handover, is_handover_pending, just_
 from fenceline.judge.registry import invariant
 from fenceline.judge.timeline.history import History
 from fenceline.judge.timeline.intervals import Key, Span, overlaps
-from fenceline.judge.timeline.requests import DIRECT, ROUTED, requests_of
+from fenceline.judge.timeline.requests import DIRECT, ROUTED, is_relayed, requests_of
 from fenceline.judge.timeline.resources import addresses, service_of, vip_key
 from fenceline.model.event import Arp, ArpSeen, Event, Request
 from fenceline.model.verdict import CheckResult, Harm, Verdict
@@ -48,7 +48,7 @@ def single_vip_owner(history: History) -> CheckResult:
             )
         _judge_claims(history, tally, key)
     for name, service in history.topology.services.items():
-        if service.vip and service.active == "one" and not service.real_servers:
+        if service.vip and service.active == "one" and not is_relayed(history.topology, name):
             for kind in (DIRECT, ROUTED):
                 _judge_replies(history, tally, name, kind)
     vips = tally.require_observed(history, keys)

@@ -20,6 +20,7 @@ from fenceline.model.verdict import CheckResult, Harm
 
 @invariant(
     "serving side survives",
+    needs_known_stack=True,
     harm=Harm.INTERRUPTION,
     order=190,
     violated_when=(

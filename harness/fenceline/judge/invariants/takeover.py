@@ -28,6 +28,7 @@ _TAKEOVER_START_NS = 10 * SECOND
 
 @invariant(
     "standby takes over",
+    needs_known_stack=True,
     harm=Harm.DOWNTIME,
     order=180,
     violated_when=(

@@ -22,6 +22,7 @@ from fenceline.model.event import (
     FaultBegin,
     FaultHealed,
     FaultStage,
+    Listen,
     NodeEvent,
     Paused,
     PoweredOff,
@@ -90,7 +91,8 @@ def _timeline(history: History, confirmed_only: bool) -> list[Impairment]:
         for fault_id, record in records.items()
         if record.span.end_ns != record.healed_ns
     ]
-    events = [*history.events_of(*_KINDS, *_POWER_KINDS), *endings, *_overdue_members(history, records.values())]
+    returns = _overdue_members(history, records.values()) if history.topology.stack.is_known else history.of(Listen)
+    events = [*history.events_of(*_KINDS, *_POWER_KINDS), *endings, *returns]
     tracker, timeline = _Tracker(history, history.topology, records), [Impairment(Span())]
     for event in sorted((event for event in events if event.t_ns <= history.log_end_ns), key=lambda event: event.t_ns):
         if tracker.apply(event) and replace(new := tracker.update(event.t_ns), span=timeline[-1].span) != timeline[-1]:
@@ -171,6 +173,8 @@ class _Tracker:
             # A majority that still lacks quorum is held up by a setting, such as wait_for_all, and not by its restart.
             case View() if not event.quorate and 2 * len(event.members) <= len(self.topology.cluster_nodes):
                 return self._track_restart(event)
+            case Listen(present=True):  # systemd has restarted what was killed
+                self.recovered |= {(fault, event.node) for fault, record in self.active.items() if record.begin.once}
             case NodeEvent():
                 return self._track_return(event)
         return True
@@ -206,7 +210,8 @@ class _Tracker:
         has_restarted = isinstance(event, View) and self.restarting.pop(node, None) is not None
         if absence is None:
             return has_restarted
-        sign_of_return = View if node in self.topology.cluster_nodes else AgentStart
+        has_views = node in self.topology.cluster_nodes and self.topology.stack.is_known
+        sign_of_return = View if has_views else AgentStart
         if isinstance(event, PoweredOn):
             absence.powered_on_ns = event.t_ns
         elif isinstance(event, DeviceReply):

@@ -7,7 +7,8 @@ from dataclasses import replace
 
 from fenceline.core.clock import SECOND
 from fenceline.judge.timeline.intervals import Edge, Ended, Interval, Key
-from fenceline.model.event import Address, AgentStart, Drbd, Event, FilesystemUse, Listen, Mount, Power, View
+from fenceline.judge.timeline.resources import LEADER
+from fenceline.model.event import Address, AgentStart, Drbd, Event, FilesystemUse, Leader, Listen, Mount, Power, View
 
 #: The guest agent reports the complete state when it starts. A resource that it reports again within this time was
 #: held without a break. Any other resource had been released by then.
@@ -47,6 +48,8 @@ def reported_state(event: Event) -> tuple[Key, bool | None] | None:
             return ("address", event.ip.split("/")[0]), event.present or None
         case Listen():
             return ("listen", event.port), event.present or None
+        case Leader():
+            return LEADER, event.present or None
         case Drbd(kind="drbd.role"):
             return ("primary", event.resource), event.role == "Primary" or None
     return None

@@ -9,10 +9,17 @@ from fenceline.judge.timeline.intervals import FOREVER, TRUSTED_LATE_NS, Edge, I
 from fenceline.judge.timeline.node_states import ON
 from fenceline.judge.timeline.ownership import interruptions, ownership_intervals, resource_intervals
 from fenceline.judge.timeline.phases import DEGRADED, Failover
-from fenceline.judge.timeline.requests import DIRECT, ENDPOINT, ROUTED, WRITES, availability_requests, requests_of
-from fenceline.judge.timeline.resources import ownership_keys, serves_clients, vip_key
+from fenceline.judge.timeline.requests import (
+    DIRECT,
+    ENDPOINT,
+    ROUTED,
+    WRITES,
+    availability_requests,
+    named_owner,
+    requests_of,
+)
+from fenceline.judge.timeline.resources import owner_key, ownership_keys, serves_clients
 from fenceline.model.event import Request
-from fenceline.model.topology import Service
 from fenceline.model.verdict import Outage, Phase
 
 
@@ -64,7 +71,8 @@ def ownership_outages(history: History, service: str) -> list[Outage]:
             held.span.holds_at(span.end_ns - 1) and history.power_at(held.node, span.end_ns - 1) == ON
             for held in resource_intervals(history, service)
         )
-        is_hidden = was_partly_running and _exceeds_client_outages(history, outage)
+        # A member that does not lead may answer probes too.
+        is_hidden = (was_partly_running or topology.stack.leader_command) and _exceeds_client_outages(history, outage)
         if span.length_ns and (is_hidden or not serves_clients(topology.services[service])):
             result.append(outage)
     return result
@@ -77,12 +85,12 @@ def _exceeds_client_outages(history: History, outage: Outage) -> bool:
 
 def _outage(history: History, name: str, down: Downtime) -> Outage:
     """Return ``down`` with its owners and phases."""
-    service, start_ns, end_ns = history.topology.services[name], down.span.start_ns, down.span.end_ns
+    start_ns, end_ns = down.span.start_ns, down.span.end_ns
     begin, end = Edge(start_ns - down.begin_error_ns, start_ns), Edge(end_ns - down.end_error_ns, end_ns)
     # A reply may arrive at the very moment when its director loses power or gives up the address.
     sent_ns = down.before.sent_ns if down.before else start_ns
-    old_owner = _owner(history, service, down.before, start_ns, sent_ns, sent_ns - SECOND // 10)
-    new_owner = _owner(history, service, down.until, end_ns)
+    old_owner = _owner(history, name, down.before, start_ns, sent_ns, sent_ns - SECOND // 10)
+    new_owner = _owner(history, name, down.until, end_ns)
     error_s = (begin.error_ns + end.error_ns) / SECOND
     phases = (
         Failover(history, name, begin, end, old_owner, new_owner).phases(down.is_over)
@@ -104,10 +112,9 @@ def _outage(history: History, name: str, down: Downtime) -> Outage:
     )
 
 
-def _owner(history: History, service: Service, request: Request | None, *times_ns: int) -> str | None:
-    """Return the node that answered ``request``, or else the holder of the VIP at one of ``times_ns``."""
-    # The real server that answers does not reveal which director has the address.
-    responder = request.sender if request and not service.real_servers else None
+def _owner(history: History, service: str, request: Request | None, *times_ns: int) -> str | None:
+    """Return the node that answered ``request``, or else the holder of ``owner_key`` at one of ``times_ns``."""
+    responder = named_owner(history.topology, request) if request else None
     # The node's own report may arrive after the first reply from the address.
-    holders = (history.holder(vip_key(service), ns) for ns in (*times_ns, times_ns[0] + SECOND))
+    holders = (history.holder(owner_key(history.topology, service), ns) for ns in (*times_ns, times_ns[0] + SECOND))
     return responder or next(filter(None, holders), None)

@@ -14,7 +14,7 @@ from fenceline.judge.timeline.membership import member_losses
 from fenceline.judge.timeline.node_states import OFF
 from fenceline.judge.timeline.ownership import interruptions_during, ownership_intervals
 from fenceline.judge.timeline.resource_actions import may_be_among, resource_actions, resource_names
-from fenceline.judge.timeline.resources import resource_keys
+from fenceline.judge.timeline.resources import LEADER, resource_keys
 from fenceline.judge.timeline.views import views_during
 from fenceline.model.event import (
     Arp,
@@ -34,7 +34,7 @@ PHASES = ("detect", "quorum", "stop", "fence", "decide", "storage", "vip", "serv
 NO_REPLY = "no reply"
 #: The only phase of a degraded period.
 DEGRADED = "degraded"
-_START_PHASES = {"mount": "storage", "address": "vip", "listen": "service"}
+_START_PHASES = {"mount": "storage", "address": "vip", "listen": "service", "leader": "service"}
 
 
 def detection_ns(outage: Outage) -> int:
@@ -60,6 +60,7 @@ class Failover:
     def __post_init__(self) -> None:
         self._span = Span(self.begin.latest_ns, self.end.latest_ns)
         self._keys = resource_keys(self.history.topology.services[self.name])
+        self._keys += [LEADER] if self.history.topology.stack.leader_command else []
         self._names = resource_names(self.history.topology, [self.name])
         if self.history.topology.services[self.name].active == "all":
             # Such a service has no takeover. Its phases refer to the node that was lost.

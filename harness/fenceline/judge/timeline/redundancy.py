@@ -154,8 +154,8 @@ class _RedundancyTracker:
                 self._missing -= {(event.node, "members"), (event.node, "power")}
             case View():
                 self._set(event.node, "members", True)
-            case AgentStart() if event.node not in self._topology.cluster_nodes:
-                self._set(event.node, "power", False)  # a remote node has no quorum of its own
+            case AgentStart() if event.node not in self._topology.cluster_nodes or not self._topology.stack.is_known:
+                self._set(event.node, "power", False)  # it reports no quorum
             case Drbd():
                 is_synced = event.disk == "UpToDate" or event.connection == "Connected"
                 self._set(event.node, f"{event.kind} {event.resource}", not is_synced)

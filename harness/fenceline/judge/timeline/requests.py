@@ -11,6 +11,7 @@ from fenceline.core.clock import SECOND
 from fenceline.judge.timeline.history import History, once_per_run
 from fenceline.judge.timeline.intervals import Span
 from fenceline.model.event import Request
+from fenceline.model.topology import Topology
 
 #: The event kinds for probes on the service network, for probes from behind a router, and for writes.
 DIRECT, ROUTED, WRITES = "reply", "reply.routed", "append"
@@ -35,6 +36,16 @@ class Gap:
 def is_lost(request: Request) -> bool:
     """Return whether ``request`` failed, or its reply came too late to be useful."""
     return not request.ok or request.t_ns - request.sent_ns > SLOW_NS
+
+
+def is_relayed(topology: Topology, service: str) -> bool:
+    """Return whether another machine than its owner may answer for ``service``: a real server, a proxy, a follower."""
+    return bool(topology.services[service].real_servers or topology.stack.leader_command)
+
+
+def named_owner(topology: Topology, reply: Request) -> str | None:
+    """Return the owner of the service that ``reply`` names, if it does."""
+    return None if is_relayed(topology, reply.service) else reply.sender
 
 
 @once_per_run

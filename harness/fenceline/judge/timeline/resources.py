@@ -9,8 +9,21 @@ from fenceline.judge.timeline.intervals import Key
 from fenceline.model.storage import storage_kinds_in
 from fenceline.model.topology import Resource, Service, Topology
 
-_START_PHRASES = {"mount": "mounted {}", "address": "took {}", "listen": "opened port {}", "primary": "promoted {}"}
-_NOUNS = {"mount": "the mount of {}", "address": "the address {}", "listen": "the daemon on port {}"}
+#: A member holds this while the stack's ``leader_command`` succeeds there.
+LEADER: Key = ("leader", "")
+_START_PHRASES = {
+    "mount": "mounted {}",
+    "address": "took {}",
+    "listen": "opened port {}",
+    "primary": "promoted {}",
+    "leader": "became the leader",
+}
+_NOUNS = {
+    "mount": "the mount of {}",
+    "address": "the address {}",
+    "listen": "the daemon on port {}",
+    "leader": "the lead",
+}
 
 
 def resource_key(resource: Resource) -> Key | None:
@@ -31,13 +44,14 @@ def resource_keys(service: Service) -> list[Key]:
 
 def service_of(topology: Topology, key: Key) -> str | None:
     """Return the name of the service that has the resource ``key``, or None unless exactly one has it."""
-    names = [name for name, service in topology.services.items() if key in resource_keys(service)]
+    names = [name for name, service in topology.services.items() if key in (LEADER, *resource_keys(service))]
     return names[0] if len(names) == 1 else None
 
 
 def all_resource_keys(topology: Topology) -> list[Key]:
     """Return the keys of all service resources, and of the underlying disks that nodes must promote."""
     keys = {key for service in topology.services.values() for key in resource_keys(service)}
+    keys |= {LEADER} if topology.stack.leader_command else set()
     promoted = (disk for kind in storage_kinds_in(topology) if kind.promotes for disk in kind.disks(topology))
     return sorted(keys | {("primary", disk.name) for disk in promoted}, key=str)
 
@@ -47,6 +61,8 @@ def ownership_keys(topology: Topology, service: str) -> list[Key]:
 
     A key that two services share, such as a port, is left out. So is an application that runs on every member.
     """
+    if topology.stack.leader_command:
+        return [LEADER]
     uses = Counter(key for other in topology.services.values() for key in set(resource_keys(other)))
     keys = [key for key in resource_keys(topology.services[service]) if uses[key] == 1]
     return [key for key in keys if key not in keys_on_every_member(topology)]
@@ -94,11 +110,16 @@ def vip_key(service: Service) -> Key:
     return ("address", str(service.vip.address) if service.vip else "")
 
 
+def owner_key(topology: Topology, service: str) -> Key:
+    """Return the key whose holder serves the clients of ``service``: the leader's, or else that of its VIP."""
+    return LEADER if topology.stack.leader_command else vip_key(topology.services[service])
+
+
 def serves_clients(service: Service) -> bool:
-    """Return whether the client observer can probe ``service``: it has a port, and a VIP or runs on all nodes."""
+    """Return whether the client observer can probe ``service``: it has a port and an address."""
     if service.is_probed is not None:
         return service.is_probed
-    return (service.vip is not None or service.active == "all") and service.port is not None
+    return service.has_address and service.port is not None
 
 
 def describe_resource(key: Key) -> str:

@@ -30,11 +30,12 @@ from fenceline.core.cache import file_sizes, has_sizes, is_truncated
 from fenceline.core.clock import HOST_CLOCK
 from fenceline.core.errors import HostError
 from fenceline.core.paths import confined, remove_folder
-from fenceline.core.places import cache_dir, documentation, search_path
+from fenceline.core.places import cache_dir, search_path
 from fenceline.host import rootless
 from fenceline.host.sandbox import require_sandbox
 from fenceline.machines.image import debugfs
 from fenceline.machines.image.apt import require_apt
+from fenceline.machines.image.cloud_image import find_cloud_image
 from fenceline.machines.image.rootfs import (
     LAYER,
     OUTPUTS,
@@ -52,14 +53,12 @@ from fenceline.model.guest import Guest
 FORMAT = 1  # increase it when the layout of a finished image folder changes
 SPACE_NEEDED = 6 * 2**30  # free bytes that a build needs in the cache
 DRAFT_PREFIX = "build-"  # of the temporary folders of unfinished builds
-_QCOW2_MAGIC = b"QFI\xfb"  # QEMU, docs/interop/qcow2
-_EXTERNAL_DATA_FILE = 1 << 2  # a bit of qcow2's incompatible features
 DEFAULT_GUEST = Guest()
 
 
 @dataclass(frozen=True)
 class GuestImage:
-    """A finished image. Its files are read-only. For a user-supplied bootable disk, only ``rootfs`` is set."""
+    """A finished image. Its files are read-only. For a cloud image, only ``rootfs`` is set."""
 
     key: str  # hash of the recipe
     rootfs: Path  # raw ext4 file, the base of every node's disk; never written again
@@ -71,7 +70,7 @@ class GuestImage:
 
     @property
     def boots_itself(self) -> bool:
-        """Whether this is a user-supplied bootable disk."""
+        """Whether this is a cloud image, which has its own boot loader and kernel."""
         return self.qemu_kernel is None
 
     def versions(self) -> dict[str, str]:
@@ -215,7 +214,9 @@ def ensure_image(
         ImageError: If it cannot be built. The message gives the remedy.
     """
     if guest.image:
-        return _user_supplied_image(guest)
+        path, disk_format = find_cloud_image(guest, progress)
+        facts = {"format": disk_format, "firmware": guest.firmware}
+        return GuestImage(guest.image_key(), path, None, None, None, facts)
     if cached := find_image(guest, groups):
         return cached
     store = cache_dir() / "images"
@@ -255,42 +256,6 @@ def unpacked_programs(image: GuestImage) -> Path:
             remove_tree(confined(draft, "usr/lib/modules"))
             draft.rename(folder)
     return folder
-
-
-def _user_supplied_image(guest: Guest) -> GuestImage:
-    """Describe a user-supplied disk.
-
-    Its key comes from its name, size and mtime, because the contents are too large to hash.
-    """
-    assert guest.image is not None
-    path = Path(guest.image).expanduser().absolute()
-    if guest.debs:
-        raise ImageError(f"guest.image: packages can't be added to {path}: install them in the disk, or omit --deb")
-    try:
-        with path.open("rb") as file:
-            header = file.read(80)  # as much of a qcow2 header as ``_refers_to_other_file`` reads
-        status = path.stat()
-    except OSError as error:
-        raise ImageError(
-            f"guest.image: {path}: {error.strerror}; name a bootable qcow2 or raw disk: see "
-            f"{documentation('how-to/own-image.md')}"
-        ) from error
-    disk_format = "qcow2" if header.startswith(_QCOW2_MAGIC) else "raw"
-    if disk_format == "qcow2" and _refers_to_other_file(header):
-        raise ImageError(
-            f"guest.image: {path} has a backing file or an external data file, through which the guest "
-            "would read a host file; if you trust it, make it self-contained: qemu-img convert -O qcow2"
-        )
-    key = hashlib.sha256(f"{path.name}\0{status.st_size}\0{status.st_mtime_ns}".encode()).hexdigest()[:16]
-    return GuestImage(key, path, None, None, None, {"format": disk_format})
-
-
-def _refers_to_other_file(header: bytes) -> bool:
-    """Return whether a qcow2 header has a backing file or an external data file (QEMU, docs/interop/qcow2)."""
-    version, backing_file_offset, incompatible_features = (
-        int.from_bytes(field, "big") for field in (header[4:8], header[8:16], header[72:80])
-    )
-    return backing_file_offset != 0 or (version >= 3 and bool(incompatible_features & _EXTERNAL_DATA_FILE))
 
 
 @contextlib.contextmanager

@@ -8,7 +8,6 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Literal
 
-from fenceline.guest.user_image import smbios_credentials
 from fenceline.machines.protocol import MachineSpec, Nic
 
 #: The domain type: QEMU with KVM, QEMU with emulation (TCG), or libvirt's test driver.
@@ -41,6 +40,7 @@ class DomainSettings:
 
     Attributes:
         kernel: The kernel for direct boot, or None to boot from the disk.
+        firmware: The UEFI firmware that boots the disk, or None for the BIOS.
         overlay: The qcow2 file that receives the machine's changes to the guest image.
         agent: The FIFO that receives the guest's second serial port (/dev/ttyS1).
         unplugged: The networks whose cable is disconnected at the start.
@@ -57,6 +57,7 @@ class DomainSettings:
     emulator: str = "/usr/bin/qemu-system-x86_64"
     unplugged: frozenset[str] = frozenset()
     environment: Mapping[str, str] = field(default_factory=dict)
+    firmware: Path | None = None
 
 
 def domain_xml(spec: MachineSpec, settings: DomainSettings) -> str:
@@ -65,13 +66,13 @@ def domain_xml(spec: MachineSpec, settings: DomainSettings) -> str:
     _add_text(domain, "name", settings.name)
     _add_text(domain, "uuid", settings.uuid)
     _add_text(domain, "memory", str(spec.memory // 1024), unit="KiB")
-    _add_text(domain, "vcpu", "1")
+    _add_text(domain, "vcpu", str(spec.cpus))
     _add_boot(domain, settings)
     if settings.hypervisor != "test":
         features = ET.SubElement(domain, "features")
         ET.SubElement(features, "acpi")
         ET.SubElement(features, "apic")
-        _add_cpu(domain, settings.hypervisor)
+        _add_cpu(domain, settings)
         ET.SubElement(domain, "clock", offset="utc")
     # A halted guest is powered off. A panicked guest is preserved, so that it is not mistaken for a reboot.
     _add_text(domain, "on_poweroff", "destroy")
@@ -87,6 +88,8 @@ def domain_xml(spec: MachineSpec, settings: DomainSettings) -> str:
     _add_serial_file(devices, 1, settings.agent)
     if settings.hypervisor != "test":
         _add_other_devices(devices)
+    if spec.cloud_seed:
+        ET.SubElement(devices, "watchdog", model="i6300esb", action="reset")
     for name, value in settings.environment.items():
         ET.SubElement(ET.SubElement(domain, f"{_QEMU}commandline"), f"{_QEMU}env", name=name, value=value)
     return ET.tostring(domain, encoding="unicode")
@@ -131,10 +134,8 @@ def _add_boot(domain: ET.Element, settings: DomainSettings) -> None:
     _add_text(boot, "type", "hvm", arch="x86_64", machine="pc")
     if settings.kernel is None:
         ET.SubElement(boot, "boot", dev="hd")
-        ET.SubElement(boot, "smbios", mode="sysinfo")
-        strings = ET.SubElement(ET.SubElement(domain, "sysinfo", type="smbios"), "oemStrings")
-        for credential in smbios_credentials():
-            _add_text(strings, "entry", credential)
+        if settings.firmware:
+            _add_text(boot, "loader", str(settings.firmware), type="rom")
         return
     _add_text(boot, "kernel", str(settings.kernel))
     if settings.initrd is not None:
@@ -143,9 +144,13 @@ def _add_boot(domain: ET.Element, settings: DomainSettings) -> None:
     _add_text(boot, "cmdline", " ".join(arguments))
 
 
-def _add_cpu(domain: ET.Element, hypervisor: Hypervisor) -> None:
-    if hypervisor == "kvm":
+def _add_cpu(domain: ET.Element, settings: DomainSettings) -> None:
+    if settings.hypervisor == "kvm":
         ET.SubElement(domain, "cpu", mode="host-passthrough", check="none")
+        return
+    if settings.kernel is None:  # Enterprise Linux 9 needs x86-64-v2, and 10 needs v3
+        cpu = ET.SubElement(domain, "cpu", mode="maximum", check="none")
+        ET.SubElement(cpu, "feature", policy="disable", name="la57")  # five levels of page tables are slow to emulate
         return
     # Under emulation the plain model boots faster than "max". rdrand saves the guest from waiting for entropy.
     cpu = ET.SubElement(domain, "cpu", mode="custom", match="exact", check="none")
@@ -154,8 +159,9 @@ def _add_cpu(domain: ET.Element, hypervisor: Hypervisor) -> None:
 
 
 def _add_disks(devices: ET.Element, spec: MachineSpec, settings: DomainSettings) -> None:
-    paths = [(settings.overlay, "qcow2", False), (spec.seed_disk, "raw", True)]
-    paths += [(path, "raw", False) for path in spec.disks]
+    paths = [(spec.root_disk, "raw", False) if spec.root_disk else (settings.overlay, "qcow2", False)]
+    paths += [(spec.seed_disk, "raw", True), *((path, "raw", False) for path in spec.disks)]
+    paths += [(spec.cloud_seed, "raw", True)] if spec.cloud_seed else []
     for number, (path, disk_format, readonly) in enumerate(paths):
         disk = ET.SubElement(devices, "disk", type="file", device="disk")
         # "unsafe" skips fsync on the *host*. Data that the guest flushed is still in the host's page cache, so it
@@ -163,6 +169,8 @@ def _add_disks(devices: ET.Element, spec: MachineSpec, settings: DomainSettings)
         ET.SubElement(disk, "driver", name="qemu", type=disk_format, cache="unsafe")
         ET.SubElement(disk, "source", file=str(path))
         ET.SubElement(disk, "target", dev=f"vd{chr(ord('a') + number)}", bus="virtio")
+        if spec.cloud_seed:  # udev makes the links in /dev/disk/by-id from it
+            _add_text(disk, "serial", f"fenceline-{number}")
         if readonly:
             ET.SubElement(disk, "readonly")
 

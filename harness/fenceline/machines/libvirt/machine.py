@@ -14,7 +14,6 @@ import shutil
 import threading
 import uuid
 from collections.abc import Callable, Iterator
-from dataclasses import replace
 from pathlib import Path
 
 import libvirt
@@ -40,6 +39,7 @@ from fenceline.machines.libvirt.support import (
     copy_file,
     machine_errors,
     make_overlay,
+    uefi_firmware,
 )
 from fenceline.machines.libvirt.time_scale import qemu_environment
 from fenceline.machines.protocol import AgentStream, FileStream, MachineSpec, Nic
@@ -87,6 +87,7 @@ class LibvirtMachine(MachineBase):
                 emulator=self._emulator(),
                 unplugged=frozenset(self._unplugged),
                 environment={LAUNCHER_VARIABLE: str(self._launcher)} if self.host.daemon else {},
+                firmware=uefi_firmware() if image.facts.get("firmware") == "uefi" else None,
             ),
         )
 
@@ -102,25 +103,22 @@ class LibvirtMachine(MachineBase):
 
     def _sandbox_grants(self) -> Sandbox:
         """Return a sandbox with the files that QEMU opens itself. libvirt opens the taps and serial lines for it."""
-        image = self.image
-        system = (
-            Sandbox(readable=[image.rootfs])
-            if image.boots_itself
-            else Sandbox(cached=[base_image(image.rootfs), *filter(None, [self._kernel(), image.qemu_initrd])])
-        )
-        return replace(
-            system,
-            writable=[self.overlay, self.spec.seed_disk, *self.spec.disks],
+        spec = self.spec
+        return Sandbox(
+            cached=[*filter(None, [None if spec.root_disk else self._base(), self._kernel(), self.image.qemu_initrd])],
+            writable=[spec.root_disk or self.overlay, spec.seed_disk, *spec.disks, *filter(None, [spec.cloud_seed])],
             devices=[DEVICE] if self.host.kind == "kvm" else [],
         )
+
+    def _base(self) -> Path:
+        """Return the raw disk below the overlay. That of a cloud image is the one which provisioning has written."""
+        return self.image.rootfs if self.image.boots_itself else base_image(self.image.rootfs)
 
     # Start and stop
 
     def _start(self) -> None:
-        if self.host.kind != "test" and not self.overlay.exists():
-            image = self.image
-            base = image.rootfs if image.boots_itself else base_image(image.rootfs)
-            make_overlay(self.overlay, base, image.facts["format"] if image.boots_itself else "raw")
+        if self.host.kind != "test" and not (self.spec.root_disk or self.overlay.exists()):
+            make_overlay(self.overlay, self._base())
         self._prepare_launch()
         with self._launch_errors(f"{self.name} does not start"):
             self.launch(lambda: self.host.connection.createXML(self.xml(), self._start_flags))

@@ -14,7 +14,6 @@ import libvirt
 
 from fenceline.core.cache import has_sizes
 from fenceline.core.errors import HostError, MachineError
-from fenceline.host.sandbox import Sandbox, sandbox_user_id
 from fenceline.machines.console import FileTail
 from fenceline.machines.libvirt.daemon import Libvirtd
 from fenceline.machines.libvirt.domain import Hypervisor
@@ -22,6 +21,7 @@ from fenceline.machines.protocol import DriverContext
 
 #: The time that libvirt may take to notice that a QEMU has exited.
 STOP_TIMEOUT_S = 10.0
+_OVMF = Path("/usr/share/ovmf/OVMF.fd")
 
 
 @dataclass(frozen=True, slots=True)
@@ -113,28 +113,20 @@ def run_tool(command: list[str], message: str) -> None:
         raise HostError(f"{message}: {result.stderr.strip()}")
 
 
-def make_overlay(overlay: Path, rootfs: Path, disk_format: str = "raw") -> None:
-    """Create a qcow2 file backed by the image ``rootfs``, which has ``disk_format``.
+def make_overlay(overlay: Path, rootfs: Path) -> None:
+    """Create a qcow2 file backed by the raw image ``rootfs``.
 
     Raises:
         HostError: If qemu-img fails.
     """
-    overlay.touch()
-    # qemu-img parses the base, which may be a user-supplied disk.
-    sandbox = Sandbox(readable=[rootfs], writable=[overlay])
-    try:
-        result = sandbox.run(
-            ["qemu-img", "create", "-q", "-f", "qcow2", "-F", disk_format, "-b", str(rootfs), str(overlay)],
-            timeout_s=600,
-        )
-        problem = result.stdout.strip() if result.returncode else None
-    except subprocess.TimeoutExpired as error:
-        problem = str(error)
-    if problem is not None:
-        overlay.unlink()
-        remedy = (
-            f"; QEMU runs as the user {sandbox_user_id()}: setfacl -m u:{sandbox_user_id()}:r {rootfs}"
-            if "Permission denied" in problem
-            else ""
-        )
-        raise HostError(f"can't make the disk {overlay}: {problem}{remedy}")
+    size = str(rootfs.stat().st_size)
+    # With -u, it does not open the base, whose content a guest may have written.
+    command = ["qemu-img", "create", "-q", "-u", "-f", "qcow2", "-F", "raw", "-b", str(rootfs), str(overlay), size]
+    run_tool(command, f"can't make the disk {overlay}")
+
+
+def uefi_firmware() -> Path:
+    """Return the file of OVMF, which keeps no variables. Raise HostError if it is not installed."""
+    if not _OVMF.exists():
+        raise HostError("a cloud image needs UEFI firmware: apt-get install ovmf, or set guest.firmware: bios")
+    return _OVMF

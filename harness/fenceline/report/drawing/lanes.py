@@ -296,10 +296,10 @@ def services_in_log(events: Iterable[Event], topology: Topology) -> list[str]:
 
 
 def resource_lanes(topology: Topology) -> dict[Key, str]:
-    """Return the lane's name for each mount, address and port."""
-    names = {"mount": "mount", "address": "VIP", "listen": "port"}
+    """Return the lane's name for the leader, and each mount, address and port."""
+    names = {"leader": "leader", "mount": "mount", "address": "VIP", "listen": "port"}
     keys = all_resource_keys(topology)
-    return {key: f"{name} {key[1]}" for kind, name in names.items() for key in keys if key[0] == kind}
+    return {key: f"{name} {key[1]}".strip() for kind, name in names.items() for key in keys if key[0] == kind}
 
 
 def shown_nodes(events: Sequence[Event], topology: Topology) -> list[tuple[str, bool]]:

@@ -35,7 +35,8 @@ def draw_node(
         _draw_bars(frame, "cables", "link", cut)
     if not is_member:
         return
-    _draw_bars(frame, "quorum, members", "quorum", lanes.quorum_spans(history, node))
+    if history.topology.stack.is_known:
+        _draw_bars(frame, "quorum, members", "quorum", lanes.quorum_spans(history, node))
     for (kind, value), name in lanes.resource_lanes(history.topology).items():
         spans = lanes.resource_spans(history, node, (kind, value))
         _draw_bars(frame, name, kind, spans, overlaps.get((node, kind, value), []))

@@ -24,6 +24,7 @@ STATES: dict[tuple[str, str], tuple[str, str, str]] = {
     ("mount", "yes"): ("#8a6d1f", "#5f4a12", "#ffffff"),
     ("address", "yes"): ("#2f5fa8", "#1d3f74", "#ffffff"),
     ("listen", "yes"): ("#6d5a9c", "#493b6d", "#ffffff"),
+    ("leader", "yes"): ("#7a3b2e", "#52271e", "#ffffff"),
     ("drbd", "primary"): ("#7a3b2e", "#52271e", "#ffffff"),
     ("drbd", "secondary"): ("#ead2c8", "#a9806f", INK),
     ("drbd", "behind"): ("url(#inquorate)", "#52271e", INK),

@@ -18,6 +18,7 @@ from fenceline.report.drawing import lanes
 
 #: {kind of resource: (the name of its lane, the invariant that allows only one holder)}, in the order shown.
 _KINDS = {
+    "leader": ("leader", "single leader"),
     "address": ("VIP", "single VIP owner"),
     "mount": ("mount", "single mount"),
     "primary": ("primary of", "single writer"),
@@ -42,19 +43,24 @@ def holders_of(run: RunRecord, service: str) -> dict[str, list[Holders]]:
     violated = {result.check for result in violations(run.judgement)}
     writers = _writing_spans(history, service)
     result = {"primary (took writes)": list(_successive(writers, "single primary" in violated))}
-    promoted = [key for key in all_resource_keys(topology) if key[0] == "primary"]
+    promoted = [key for key in all_resource_keys(topology) if key[0] in ("primary", "leader")]
     keys = [*resource_keys(topology.services[service]), *promoted]
     for kind, (name, check) in _KINDS.items():
         for key in (key for key in keys if key[0] == kind):
             spans = {node: lanes.resource_spans(history, node, key) for node in topology.nodes}
-            result[f"{name} {key[1]}"] = list(_successive(spans, check in violated and _is_exclusive(history, key)))
+            result[f"{name} {key[1]}".strip()] = list(
+                _successive(spans, check in violated and _is_exclusive(history, key))
+            )
     return result
 
 
 def _is_exclusive(history: History, key: Key) -> bool:
     if key[0] == "primary":
         return not history.topology.cluster_mountpoints
-    return key[0] == "address" or key in (*exclusive_mounts(history.topology), *exclusive_ports(history.topology))
+    return key[0] in ("address", "leader") or key in (
+        *exclusive_mounts(history.topology),
+        *exclusive_ports(history.topology),
+    )
 
 
 def _writing_spans(history: History, service: str) -> dict[str, list[lanes.Span]]:

@@ -14,7 +14,7 @@ _DROP_IN = "/etc/systemd/system/keepalived.service.d/00-fenceline.conf"
 _LOG_TO_FILE = f"""\
 [Service]
 ExecStart=
-ExecStart=/usr/sbin/keepalived --dont-fork --log-console --no-syslog --log-detail $DAEMON_ARGS
+ExecStart=/usr/sbin/keepalived --dont-fork --log-console --no-syslog --log-detail $DAEMON_ARGS $KEEPALIVED_OPTIONS
 StandardOutput=append:{config.LOGS[0]}
 StandardError=inherit
 """

@@ -190,7 +190,7 @@ class AttachedPacemaker(PacemakerStack):
         return power_levels(self._configuration, self._names[node])
 
     def start_script(self, daemon: str = "") -> str:
-        return start_units_script(self.topology.stack.units(self.topology))
+        return start_units_script(self.topology.stack.member_units(self.topology))
 
     def cleanup_script(self, service: str, node: str) -> str:
         return shlex.join(["crm_resource", "--cleanup", "--resource", self._id(service), "--node", self._names[node]])

@@ -318,7 +318,7 @@ class PacemakerSettings(StackModel):
             if name not in self.remote_daemons or topology.nodes_with("remote")
         }
 
-    def units(self, topology: TopologyView) -> tuple[str, ...]:
+    def member_units(self, topology: TopologyView) -> tuple[str, ...]:
         first, *others = self.base_units
         return (first, *(["corosync-qdevice"] if self.quorum.policy == "qdevice" else []), *others)
 

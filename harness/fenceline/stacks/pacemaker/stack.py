@@ -85,7 +85,8 @@ class PacemakerStack(SessionStack):
 
     def seed_member(self, node: str, seed: SeedDisk) -> None:
         """Add to ``seed`` what makes ``node`` a cluster member that starts the stack at every boot."""
-        seed.add("/etc/systemd/system/corosync.service.d/fenceline.conf", _KNET_FIRST)
+        if not self.topology.has_cloud_image(node):
+            seed.add("/etc/systemd/system/corosync.service.d/fenceline.conf", _KNET_FIRST)
         if self.topology.stack.provisioned:
             return
         custom_conf = (

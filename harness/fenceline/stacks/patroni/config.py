@@ -9,10 +9,10 @@ import yaml
 
 from fenceline.model.topology import Topology
 from fenceline.stacks.patroni.membership import ETCD_CLIENT_PORT, NAMESPACE, SCOPE
-from fenceline.stacks.patroni.settings import PatroniSettings
+from fenceline.stacks.patroni.settings import API, API_PORT, CURL, PatroniSettings
 from fenceline.stacks.replicating import member_address
 
-API_PORT, ETCD_PEER_PORT = 8008, 2380
+ETCD_PEER_PORT = 2380
 WATCHDOG = "/dev/fenceline/watchdog"
 #: Bash code that asks the local Patroni whether it is the primary, without starting another process.
 IS_PRIMARY = f"""\
@@ -111,5 +111,4 @@ def _dynamic_configuration(stack: PatroniSettings) -> dict[str, Any]:
 
 def api_command(path: str, body: dict[str, Any], method: str = "POST") -> list[str]:
     """Return the curl command that sends a request to the local member's REST API."""
-    url = f"http://127.0.0.1:{API_PORT}{path}"
-    return ["curl", "-sS", "-m", "50", "--fail-with-body", "-X", method, "-d", json.dumps(body), url]
+    return [*CURL.split(), "-sS", "-m", "50", "--fail-with-body", "-X", method, "-d", json.dumps(body), API + path]

@@ -6,10 +6,13 @@ This module runs in the guests next to agent.py, so it may use only the standard
 import base64
 import http.client
 import json
+import os
 import threading
 import time
 
 ETCD_CLIENT_PORT = 2379
+#: It exists if etcd needs TLS, and has the paths of the client's certificate and key.
+ETCD_TLS_FILE = "/etc/fenceline/etcd-tls.json"
 NAMESPACE, SCOPE = "/service/", "fenceline"
 POLL_INTERVAL_S = 1.0
 _TIMEOUT_S = 1.0
@@ -21,9 +24,25 @@ _PREFIX = f"{NAMESPACE}{SCOPE}/members/"
 
 def members(text, prefix=_PREFIX):
     """Return the names in etcd's reply to a range request for the members' keys."""
-    if "node" in (reply := json.loads(text)):  # version 2 of the API
+    reply = json.loads(text)
+    if "node" in reply:  # version 2 of the API
         return sorted(entry["key"][len(prefix) :] for entry in reply["node"].get("nodes", []))
     return sorted(base64.b64decode(entry["key"]).decode()[len(prefix) :] for entry in reply.get("kvs", []))
+
+
+def connect(server):
+    """Return a connection to etcd on ``server``."""
+    if not os.path.exists(ETCD_TLS_FILE):
+        return http.client.HTTPConnection(server, ETCD_CLIENT_PORT, timeout=_TIMEOUT_S)
+    import ssl  # slow to import
+
+    context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
+    context.check_hostname, context.verify_mode = False, ssl.CERT_NONE
+    with open(ETCD_TLS_FILE) as file:
+        certificate, key = json.load(file)
+    if certificate:
+        context.load_cert_chain(certificate, key)
+    return http.client.HTTPSConnection(server, ETCD_CLIENT_PORT, timeout=_TIMEOUT_S, context=context)
 
 
 class EtcdWatch(threading.Thread):
@@ -57,7 +76,7 @@ class EtcdWatch(threading.Thread):
 
     def _read_keys(self):
         if self._connection is None:
-            self._connection = http.client.HTTPConnection(self._servers[0], ETCD_CLIENT_PORT, timeout=_TIMEOUT_S)
+            self._connection = connect(self._servers[0])
         if self._api == 2:
             self._connection.request("GET", f"/v2/keys{self._prefix}?quorum=true")
         else:

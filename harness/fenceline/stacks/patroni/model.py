@@ -21,11 +21,6 @@ class Patroni(PatroniSettings):
 
         return PatroniDiagnosis(failure)
 
-    def complete_provisioning(self, topology: TopologyView, sessions: Mapping[str, Any]) -> list[str]:
-        from fenceline.stacks.patroni.provisioned import admit_clients
-
-        return admit_clients(cast("Topology", topology), sessions)
-
     def make(
         self,
         topology: TopologyView,

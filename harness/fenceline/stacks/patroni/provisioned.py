@@ -1,60 +1,68 @@
-"""What Fenceline's clients need on a Patroni cluster that the user's playbook has built."""
+"""How Fenceline reaches a Patroni cluster that the user's playbook has built. It changes none of its settings.
+
+The keys are those of Patroni's manual, "YAML Configuration Settings".
+"""
 
 from __future__ import annotations
 
 import json
+import re
 from collections.abc import Mapping
+from typing import Any
 
-from fenceline.guest.ssh import Session
-from fenceline.model.addressing import harness_address, router_address
-from fenceline.model.topology import Topology
-from fenceline.stacks.patroni import config
-from fenceline.stacks.replicating import vip_files
+from fenceline.stacks.patroni.membership import ETCD_TLS_FILE
+from fenceline.stacks.patroni.settings import API, CURL, CURL_HOME
 
-#: Runs on a member. Patroni takes pg_hba from its own file, else from etcd, and else leaves pg_hba.conf alone.
-_ADMIT_CLIENTS = f"""\
-import json, subprocess, sys, urllib.request, yaml
-node, rules = sys.argv[1], json.loads(sys.argv[2])
-pid = subprocess.check_output(["pgrep", "-ox", "patroni"], text=True).strip()
-path = next(word for word in open(f"/proc/{{pid}}/cmdline").read().split("\\0") if word.endswith((".yml", ".yaml")))
-document = yaml.safe_load(open(path))
-settings = document["postgresql"]
-dynamic = json.load(urllib.request.urlopen("http://127.0.0.1:{config.API_PORT}/config")).get("postgresql", {{}})
-folder = settings.get("config_dir") or settings["data_dir"]
-own = settings.get("pg_hba") or dynamic.get("pg_hba") or open(f"{{folder}}/pg_hba.conf").read().splitlines()
-settings["pg_hba"] = rules + [line for line in own if line.strip() and not line.startswith("#")]
-settings["parameters"] = {{**(settings.get("parameters") or {{}}), "fenceline.node": node}}
-with open(path, "w") as file:
-    yaml.safe_dump(document, file)
-"""
-_WAIT_S = 180
-_AWAIT_API = (
-    f"timeout {_WAIT_S} sh -c 'until curl -fsm 3 http://127.0.0.1:{config.API_PORT}/health; do sleep 1; done' || "
-    f"{{ echo Patroni does not report a running PostgreSQL at 127.0.0.1:{config.API_PORT}/health; exit 1; }}"
+PRINT_FILE = r"cat $(tr '\0' '\n' </proc/$(pgrep -ox patroni)/cmdline | grep -E '\.ya?ml$') </dev/null"
+PRINT_SETTINGS = f"{CURL} -fsm 5 {API}/config"
+#: A health check that only the primary passes (Patroni's manual, "Health check endpoints").
+_PRIMARY_CHECK = re.compile(
+    r"^\s*(option\s+httpchk|http-check\s+send)\b.*\s/(primary|master|leader|read-write)?(\s|$)", re.M
 )
 
 
-def admit_clients(topology: Topology, sessions: Mapping[str, Session]) -> list[str]:
-    """Let Fenceline's clients find the primary and log in. Return entries of ``not_tested``.
+def _section(document: Any, *keys: str) -> dict[str, Any]:
+    for key in keys:
+        document = document.get(key) if isinstance(document, dict) else None
+    return document if isinstance(document, dict) else {}
+
+
+def write_access(session: Any, document: Mapping[str, Any]) -> None:
+    """Write the files with which curl and the guest agent use the API and etcd as the member's ``document`` says.
 
     Raises:
-        FencelineError: If a member does not answer, or Patroni's API is not at its usual port.
+        FencelineError: If the member does not answer.
     """
-    (service,), network = topology.services.values(), topology.networks_with("service")[0]
-    clients = harness_address(topology, network), router_address(topology, network)
-    rules = json.dumps([f"host all postgres {client}/32 trust" for client in clients])
-    members = {node: sessions[node] for node in topology.cluster_nodes}
-    for node, session in members.items():
-        session.run(_AWAIT_API, _WAIT_S + 10)
-        session.run(["python3", "-", node, rules], 60, text=_ADMIT_CLIENTS)
-    not_tested = ["the clients' login: Fenceline adds a trust rule to pg_hba, and the setting fenceline.node"]
-    if any(session.run(f"ip -o addr show to {service.required_vip.address}").out for session in members.values()):
-        return not_tested
-    for node, session in members.items():
-        session.run(
-            "apt-get update && DEBIAN_FRONTEND=noninteractive apt-get -y --no-install-recommends install keepalived",
-            600,
-        )
-        for path, (text, mode) in vip_files(topology, node, config.IS_PRIMARY).items():
-            session.run(f"install -m {mode:o} /dev/stdin {path}", text=text)
-    return [*not_tested, "the way by which clients find the primary: Fenceline adds keepalived with an address"]
+    api, client = _section(document, "restapi"), _section(document, "ctl")
+    login, store = _section(api, "authentication"), _section(document, "etcd3") or _section(document, "etcd")
+    options = {
+        "connect-to": f"{API}:{str(api.get('listen', API)).replace('0.0.0.0', '127.0.0.1')}",
+        "proto-default": "https" if api.get("certfile") else "http",
+        "user": login and f"{login.get('username')}:{login.get('password')}",
+        "cert": api.get("verify_client") and (client or api).get("certfile"),
+        "key": api.get("verify_client") and (client or api).get("keyfile"),
+    }
+    curlrc = "insecure\n" + "".join(f"{name} = {json.dumps(value)}\n" for name, value in options.items() if value)
+    session.run(f"install -m 600 /dev/stdin {CURL_HOME}/.curlrc", text=curlrc)
+    if "https" in (store.get("protocol"), str(store.get("url")).partition(":")[0]):
+        session.run(f"cat >{ETCD_TLS_FILE}", text=json.dumps([store.get("cert"), store.get("key")]))
+
+
+def superuser(document: Mapping[str, Any]) -> tuple[dict[str, Any], str]:
+    """Return the fields of the superuser's login, and its password. ``document`` has the live dynamic settings."""
+    account = _section(document, "postgresql", "authentication", "superuser")
+    parameters = _section(document, "bootstrap", "dcs", "postgresql", "parameters")
+    parameters = parameters | _section(document, "postgresql", "parameters")
+    has_tls = str(parameters.get("ssl")).lower() in ("on", "true")
+    return {"user": str(account.get("username", "postgres")), "tls": has_tls}, str(account.get("password") or "")
+
+
+def primary_port(haproxy_cfg: str) -> int | None:
+    """Return the first port on which HAProxy leads to the primary, or None."""
+    sections = re.split(r"(?m)^(?=\s*(?:listen|frontend|backend)\s)", re.sub(r"#.*", "", haproxy_cfg))
+    backends = [text.split()[1] for text in sections if text.split()[:1] == ["backend"] and _PRIMARY_CHECK.search(text)]
+    for text in sections:
+        is_primary = _PRIMARY_CHECK.search(text) or set(re.findall(r"default_backend\s+(\S+)", text)) & set(backends)
+        if is_primary and (bound := re.search(r"(?m)^\s*bind\s+\S*:(\d{1,5})\b", text)):
+            return int(bound[1])
+    return None

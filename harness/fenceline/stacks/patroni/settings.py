@@ -17,6 +17,10 @@ from fenceline.model.topology_view import TopologyView
 from fenceline.model.units import Duration
 
 LOG = "/var/log/patroni/patroni.log"
+API_PORT = 8008
+#: The local member's REST API for ``CURL``. On a provisioned member, a .curlrc adds its real address, TLS and login.
+API, CURL_HOME = f"127.0.0.1:{API_PORT}", "/etc/fenceline"
+CURL = f"env CURL_HOME={CURL_HOME} curl"
 
 
 class PatroniSettings(ReplicatingStackModel):
@@ -32,7 +36,7 @@ class PatroniSettings(ReplicatingStackModel):
         prefixes=(r"[\d-]+ [\d:,]+ (?P<level>[A-Z]+):",),
         omitted="INFO: no action",
         live_settings=(
-            "curl -sm 2 localhost:8008/config | tr '{,}' '\\n'; echo; psql -XAtF ' ' -U postgres "
+            f"{CURL} -sm 2 {API}/config | tr '{{,}}' '\\n'; echo; psql -XAtF ' ' -U postgres "
             "-c \"SELECT name, current_setting(name) FROM pg_settings WHERE source <> 'default'\""
         ),
     )
@@ -64,6 +68,11 @@ class PatroniSettings(ReplicatingStackModel):
     etcd_api: Literal[2, 3] = Field(
         3, exclude_if=lambda version: version == 3, description="with config: the version of the API that Patroni uses"
     )
+
+    @property
+    def leader_command(self) -> str | None:
+        """In the user's own cluster, an address need not follow the primary."""
+        return f"{CURL} -fs {API}/primary" if self.provisioned else None
 
     def membership_settings(self, topology: TopologyView) -> dict[str, Any]:
         return {"prefix": self.members_key, "api": self.etcd_api}

@@ -27,7 +27,7 @@ class PatroniStack(ReplicatingStack):
     def seed_member(self, node: str, seed: SeedDisk) -> None:
         """Add to ``seed`` what makes ``node`` a member that starts etcd and Patroni at every boot."""
         if self.topology.stack.provisioned:
-            seed.setup.append(_APPLY_WATCHDOG_RULE)
+            seed.setup += [] if self.topology.has_cloud_image(node) else [_APPLY_WATCHDOG_RULE]
             return
         seed.add("/etc/default/etcd", config.etcd_environment(self.topology, node))
         seed.add("/etc/patroni/config.yml", config.patroni_yml(self.topology, node))

@@ -6,15 +6,15 @@ import json
 from typing import Any
 
 from fenceline.core.errors import UnreadableOutput
-from fenceline.stacks.patroni.config import API_PORT
+from fenceline.stacks.patroni.settings import API, CURL
 from fenceline.stacks.replicating import MemberStatus
 from fenceline.stacks.status_sections import ADDRESSES_COMMAND, parse_addresses, split_sections
 
 #: Patroni reads the cluster from etcd for /cluster, so it answers only if etcd has quorum. /patroni is about the
 #: member itself.
 COMMAND = (
-    f"echo; echo -- cluster; curl -sm 3 -w '\\n-- member\\n' http://127.0.0.1:{API_PORT}/cluster "
-    f"--next -sm 3 http://127.0.0.1:{API_PORT}/patroni; echo; {ADDRESSES_COMMAND}"
+    f"echo; echo -- cluster; {CURL} -sm 3 {API}/cluster; echo; echo -- member; {CURL} -sm 3 {API}/patroni; echo; "
+    f"{ADDRESSES_COMMAND}"
 )
 _RUNNING = ("running", "streaming")
 

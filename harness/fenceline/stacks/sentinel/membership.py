@@ -58,7 +58,7 @@ class SentinelWatch(threading.Thread):
         self._stream.write(f"SENTINEL SENTINELS {MASTER_NAME}\r\nPING\r\n".encode())
         self._stream.flush()
         strings = []
-        while (line := self._stream.readline().decode()) != "+PONG\r\n":
+        for line in iter(lambda: self._stream.readline().decode(), "+PONG\r\n"):
             if not line:
                 raise OSError("the connection was closed")
             if line[0] not in "*$":

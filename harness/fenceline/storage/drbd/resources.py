@@ -175,6 +175,8 @@ def seed_node(topology: Topology, node: str, seed: SeedDisk, secret: str) -> Non
             *device_mapper.mapping_lines(index, mapped),
             f"mkdir -p /dev/fenceline; ln -sfn {device_mapper.device(mapped)} {disk}",
         ]
+        if topology.has_cloud_image(node):  # it may have no dmsetup, which only the faults of the disk need
+            seed.setup.append(f"[ -e {disk} ] || ln -sfn $D {disk}")
         if topology.provision is not None:  # the user sets up the resource on this disk
             continue
         seed.add(f"/etc/drbd.d/{drbd.name}.res", resource_file(topology, drbd.name, secret), 0o600)

@@ -3,18 +3,22 @@
 If the topology has DRBD, the node's seed disk (its files and boot commands, as in cloud-init) installs this module next
 to agent.py. It may therefore use only the standard library.
 
-The kernel pushes roles, connections, disk states and helper calls (``drbdsetup events2``). DRBD 8.4 does not push
-changes of the out-of-sync count, so that is read from /proc/drbd every 250 ms.
+The kernel pushes roles, connections, disk states and helper calls (``drbdsetup events2``). It does not push changes of
+the out-of-sync count. DRBD 8.4 has that in /proc/drbd, which is read every 250 ms. DRBD 9 has it only in the statistics
+of drbdsetup(8), which are read every second.
 """
 
+import contextlib
 import re
 import subprocess
 import threading
 import time
 
 _COMMAND = ("drbdsetup", "events2")
+_STATISTICS, _STATISTICS_PAUSE_S = (*_COMMAND, "--now", "--statistics"), 1.0
 _PAUSE = 0.5  # s until the stream is opened again
 _DEVICE = re.compile(r"^\s*(\d+): cs:")
+_DRBD_9_PEER = re.compile(r" conn-name:(?!peer\s)")
 _OUT_OF_SYNC = re.compile(r"\boos:(\d+)")
 #: The state of an unconfigured resource, for which DRBD reports nothing.
 ABSENT = {
@@ -61,10 +65,12 @@ def parse_out_of_sync(text):
 class DrbdState:
     """The state of the resources in ``minors``, {resource: minor}. ``feed`` and ``look`` return changes as (kind,
     data).
+
+    DRBD 9 may have further peers, such as a diskless tie-breaker. Only those among the ``members`` count.
     """
 
-    def __init__(self, minors):
-        self._minors = minors
+    def __init__(self, minors, members=None):
+        self._minors, self._members = minors, members
         self._known = {}
         self._oos_kb = {}
         self.lost()
@@ -87,8 +93,11 @@ class DrbdState:
             return []
         action, subject, fields = event
         name = fields.get("name")
-        if name not in self._known:
+        peer = _peer(fields)
+        if name not in self._known or (peer and self._members and peer not in self._members):
             return []
+        if subject == "statistics":  # its other fields may be older than the last event
+            return self._set_out_of_sync(name, int(fields["out-of-sync"]))
         if subject == "helper":
             # The status is a wait(2) status, with the exit code in its second byte.
             status = int(fields["status"]) >> 8 & 0xFF if action == "response" else None
@@ -108,13 +117,18 @@ class DrbdState:
     def look(self, text):
         """Process the ``text`` of /proc/drbd."""
         now = parse_out_of_sync(text)
-        events = []
-        for name, minor in self._minors.items():
-            kib = now.get(minor)
-            if kib is not None and kib != self._oos_kb.get(name):
-                self._oos_kb[name] = kib
-                events.append(("drbd.oos", {"resource": name, "kib": kib}))
-        return events
+        counts = ((name, now[minor]) for name, minor in self._minors.items() if minor in now)
+        return [event for name, kib in counts for event in self._set_out_of_sync(name, kib)]
+
+    def _set_out_of_sync(self, name, kib):
+        before, self._oos_kb[name] = self._oos_kb.get(name), kib
+        return [("drbd.oos", {"resource": name, "kib": kib})] if kib != before else []
+
+
+def _peer(fields):
+    """Return the host at the other end of an event's connection, or "" for DRBD 8.4, which calls it "peer"."""
+    name = fields.get("conn-name", "peer")
+    return "" if name == "peer" else name.partition(".")[0]
 
 
 class DrbdWatch(threading.Thread):
@@ -124,7 +138,16 @@ class DrbdWatch(threading.Thread):
         super().__init__(daemon=True)
         self._report, self._command = report, command
 
+    def _poll_statistics(self):
+        while True:
+            with contextlib.suppress(OSError, subprocess.CalledProcessError):
+                for line in subprocess.check_output(_STATISTICS).decode().splitlines():
+                    if " out-of-sync:" in line:
+                        self._report(line.replace("peer-device", "statistics", 1))
+            time.sleep(_STATISTICS_PAUSE_S)
+
     def run(self):
+        statistics = threading.Thread(target=self._poll_statistics, daemon=True)
         while True:
             try:
                 with subprocess.Popen(
@@ -135,6 +158,8 @@ class DrbdWatch(threading.Thread):
                     universal_newlines=True,  # noqa: UP021 - Python 3.6 lacks `text`
                 ) as process:
                     for line in process.stdout:
+                        if statistics.ident is None and _DRBD_9_PEER.search(line):
+                            statistics.start()
                         self._report(line)
             except OSError:
                 pass  # the resources are then reported as Unconfigured

@@ -108,6 +108,11 @@ class IscsiKind(StorageKind):
 
         return disk_path(name)
 
+    def playbook_variables(self, topology: Topology) -> dict[str, Any]:
+        from fenceline.storage.iscsi import target
+
+        return {"iscsi_target": target.target_name(topology), "iscsi_portals": target.portals(topology)}
+
     def backing(self, topology: Topology, name: str) -> str:
         from fenceline.storage.device_mapper import device
 

@@ -121,8 +121,20 @@ def watched_keys(topology: Topology) -> dict[str, Any]:
 
 
 def seed_initiator(topology: Topology, node: str, seed: SeedDisk) -> None:
-    """Add to ``seed`` the login at boot. Commands added to ``seed.late`` afterwards wait for the LUNs to appear."""
+    """Add to ``seed`` the login at boot. Commands added to ``seed.late`` afterwards wait for the LUNs to appear.
+
+    In a cloud image the user's playbook logs in, and the seed only names the LUNs.
+    """
     iscsi = topology.storage.iscsi
+    # udev also makes the usual links in /dev/disk.
+    rules = (
+        f'SUBSYSTEM=="block", {_udev_match(iscsi, number)}, SYMLINK+="{disk_path(lun.name).removeprefix("/dev/")}"\n'
+        for number, lun in enumerate(iscsi.luns)
+    )
+    seed.add("/etc/udev/rules.d/99-fenceline.rules", "".join(rules))
+    if topology.has_cloud_image(node):
+        seed.setup.append("udevadm control --reload")
+        return
     seed.add("/etc/iscsi/initiatorname.iscsi", f"InitiatorName={initiator_name(topology, node)}\n", 0o600)
     for portal in portals(topology):
         record = f"/etc/iscsi/nodes/{target_name(topology)}/{portal.replace(':', ',')},1"
@@ -135,12 +147,6 @@ def seed_initiator(topology: Topology, node: str, seed: SeedDisk) -> None:
     ]
     # With one CPU, iscsid often misses a SIGTERM that follows a logout at once.
     seed.add("/etc/systemd/system/iscsid.service.d/fenceline.conf", "[Service]\nTimeoutStopSec=2\n")
-    # udev also makes the usual links in /dev/disk.
-    rules = (
-        f'SUBSYSTEM=="block", {_udev_match(iscsi, number)}, SYMLINK+="{disk_path(lun.name).removeprefix("/dev/")}"\n'
-        for number, lun in enumerate(iscsi.luns)
-    )
-    seed.add("/etc/udev/rules.d/99-fenceline.rules", "".join(rules))
     seed.late.append("systemctl start systemd-udevd")
     if iscsi.multipath:
         multipath.seed_node(iscsi, seed)

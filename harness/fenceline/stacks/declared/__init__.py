@@ -1,0 +1,1 @@
+"""Any HA service with a leader, as the user declares it."""

@@ -1,0 +1,50 @@
+"""Tests of the invariant "single leader"."""
+
+from __future__ import annotations
+
+import pytest
+
+from fenceline.model.verdict import Verdict
+from tests.judge.logs import Log, green
+from tests.provision.declared import etcd_topology
+
+
+def leads(log, t, node, present=True):
+    return log.add(t, "guest", node, "leader", 0.2, present=present)
+
+
+def started():
+    log = Log(etcd_topology())
+    for node in log.topology.nodes:
+        log.power(0, node, "on", baseline=True)
+    return log.ready(2)
+
+
+@pytest.mark.parametrize(
+    ("case", "build", "verdict"),
+    [
+        ("never changed", lambda log: log, Verdict.PASS),
+        ("after a power cut", lambda log: leads(log.off(10, "e1"), 12, "e2"), Verdict.PASS),
+        ("steps down in time", lambda log: leads(leads(log, 10, "e2"), 12, "e1", False), Verdict.PASS),
+        ("steps down late", lambda log: leads(leads(log, 10, "e2"), 20, "e1", False), Verdict.FAIL),
+        ("never steps down", lambda log: leads(log, 10, "e2"), Verdict.FAIL),
+        ("a paused node leads nobody", lambda log: leads(log.power(9, "e1", "paused"), 12, "e2"), Verdict.PASS),
+        (
+            "resumed as the leader",
+            lambda log: leads(log.power(9, "e1", "paused"), 12, "e2").power(20, "e1", "resumed"),
+            Verdict.FAIL,
+        ),
+    ],
+)
+def test_a_former_leader_must_step_down(case, build, verdict):
+    result = build(leads(started(), 1, "e1")).end(60).check("single leader")
+    assert result.verdict is verdict, result.reason
+
+
+def test_a_command_that_never_succeeds_proves_nothing():
+    assert started().end(60).check("single leader").verdict is Verdict.UNKNOWN
+
+
+@pytest.mark.parametrize(("log", "check"), [(green(), "single leader"), (started().end(60), "no service without quorum")])
+def test_a_check_that_does_not_fit_the_stack_is_not_applicable(log, check):
+    assert log.check(check).verdict is Verdict.NOT_APPLICABLE

@@ -1,0 +1,52 @@
+"""A service that the user declares, and the login of a database's clients."""
+
+from __future__ import annotations
+
+import pytest
+
+from fenceline.model.load import TopologyError
+from fenceline.observe.scram import final_message
+from fenceline.observe.targets import all_targets
+from fenceline.scenario.roles import assign_roles
+from tests.provision.declared import etcd_topology
+
+
+def application(**fields):
+    return {"applications": {"store": fields}}
+
+
+def test_clients_know_all_members_and_steps_know_the_leader():
+    topology = etcd_topology()
+    ((target,),) = all_targets(topology).values()
+    assert (target.addresses, target.port) == (("192.168.50.11", "192.168.50.12", "192.168.50.13"), 2379)
+    assert assign_roles(topology, "store", "e2").items() >= {"the leader": "e2", "the follower": "e1"}.items()
+
+
+def test_clients_take_the_declared_route():
+    ((target,),) = all_targets(etcd_topology(provision=application(address="192.168.50.200", port=8000))).values()
+    assert (target.addresses, target.port) == (("192.168.50.200",), 8000)
+
+
+@pytest.mark.parametrize(
+    ("changes", "message"),
+    [
+        ({"stack": {"kind": "pacemaker"}}, r"stack: \{kind: declared, units: \[etcd\]"),
+        ({"stack": {"units": ["etdc"]}}, "etdc did not run on e1; there were etcd"),
+        ({"provision": application(address="192.168.50.200", endpoints=["e1"])}, "either address or endpoints"),
+        ({"provision": application(endpoints=["e9"])}, "e9"),
+    ],
+)
+def test_a_wrong_declaration_is_refused(changes, message):
+    with pytest.raises(TopologyError, match=message):
+        etcd_topology(**changes)
+
+
+def test_scram_gives_the_proof_of_rfc_7677():
+    nonce = b"rOprNGfwEbeRWgbNEkqO%hvYDpWUa2RaTCAfuxFIlj)hNlF$k0"
+    message = final_message("pencil", b"n=user,r=" + nonce[:20], b"r=%s,s=W22ZaJ0SNY7soEsUEjb6gQ==,i=4096" % nonce)
+    assert message == b"c=biws,r=%s,p=dHzbZapWIk4jUhN+Ute9ytag9zjfMHgsqmmiz7AndVQ=" % nonce
+
+
+def test_scram_refuses_a_server_that_asks_for_endless_work():
+    with pytest.raises(ValueError, match="not a challenge"):
+        final_message("pencil", b"", b"r=a,s=AAAA,i=4000000000")
