@@ -79,7 +79,7 @@ def test_patroni_from_a_script_fails_over():
     write_topology("patroni.sh", 3, ["patroni", "python3-etcd", "etcd-server", "postgresql"])
     write_test("own", "fenceline.inject('power-off', node='the primary')", "fenceline.expect_failover()")
     assert "1 passed" in run(*PYTEST, "--driver=virtual")
-    assert "adds a trust rule" in run(FENCELINE, "runs", "judge", "latest")
+    assert "trust rule" not in run(FENCELINE, "runs", "judge", "latest")
 
 
 def test_an_adopted_keepalived_fails_over():

@@ -67,7 +67,7 @@ _HOST_CHECKS = {
     "provisioning by script, sweep and --keep-on-failure": ".venv/bin/pytest release/test_workflows.py",
     "a journal replay, and the probes of live clusters": ".venv/bin/pytest release/test_realism.py",
     "nightly failures that our own configuration caused": ".venv/bin/pytest release/test_nightly.py",
-    "a third-party disk image": "env FENCELINE_OWN_IMAGE=make .venv/bin/pytest tests/machines/image/test_own_image.py",
+    "declared services, real scripts and a cloud image": ".venv/bin/pytest release/test_provision.py",
     "the container and the generated CI jobs": "script/check-container",
     "KVM on Debian 13": "script/check-kvm-host",
 }

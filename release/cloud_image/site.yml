@@ -38,5 +38,5 @@
     - name: Load the resources
       run_once: true
       ansible.builtin.shell: |
-        timeout 90 sh -c 'until crmadmin --dc_lookup | grep ": el"; do sleep 2; done'
+        timeout 90 sh -c 'until timeout -s KILL 5 crmadmin --dc_lookup | grep ": el"; do sleep 2; done'
         cibadmin --replace --scope configuration --xml-file /root/cib.xml

@@ -24,6 +24,17 @@ from fenceline.model.storage import storage_kinds_in
 from fenceline.model.topology import Topology
 
 _COPY_TIMEOUT_S = 600
+#: UML has no transparent huge pages. The playbooks of most databases switch them off, through these files.
+_HUGE_PAGES_ARE_OFF = (
+    "d=/sys/kernel/mm/transparent_hugepage; [ -d $d ] || "
+    "{ mount -t tmpfs none ${d%/*} && mkdir $d && echo 'always madvise [never]' | tee $d/enabled >$d/defrag; }"
+)
+#: A server's reserve, which khugepaged sets: 44 MiB, or 5 % of the memory (Linux, mm/khugepaged.c). Without it, a
+#: playbook that raises the reserve makes an allocation fail, and UML's network card then never works again.
+_RESERVE_MEMORY = (
+    "k=$(($(grep MemTotal /proc/meminfo | tr -dc 0-9) / 20)); "
+    "echo $((k < 45056 ? k : 45056)) >/proc/sys/vm/min_free_kbytes"
+)
 
 
 def root_disk(folder: Path, node: str) -> Path:
@@ -142,6 +153,7 @@ def seed_stock_boot(topology: Topology, node: str, seed: SeedDisk, result: Provi
         seed.setup += ["modprobe ipv6", f"ip route add default via {harness_address(topology, uplink(topology, node))}"]
         # A server has a watchdog. On UML the first one is UML's own, which resets nothing, and the last is softdog.
         seed.setup.append("modprobe softdog; for w in /dev/watchdog[0-9]*; do ln -sfn $w /dev/watchdog; done")
+        seed.setup += [_HUGE_PAGES_ARE_OFF, _RESERVE_MEMORY]
         add_usual_boot(seed, units)
     if node in topology.cluster_nodes:
         for path, disk in topology.provision.devices.items():

@@ -19,7 +19,6 @@ storage:
 provision:
   ansible: ../site.yml
   hosts: [repository.example.test]
-  variables: {fencing: true}
 
 hardware: virtual-machine
 probe_interval: 100ms

@@ -1,0 +1,127 @@
+"""Clusters that users' own scripts build, on real machines. script/release-check runs this."""
+
+import os
+import shutil
+import subprocess
+import sys
+from pathlib import Path
+
+import pytest
+import yaml
+
+from benchmarks.attach.site import FENCELINE
+from fenceline.core.places import cache_dir, shipped
+from fenceline.judge import judge, load_run
+from fenceline.model.load import merged
+from fenceline.model.verdict import Verdict
+
+CASES, CLOUD = Path(__file__).with_name("cases") / "provision", Path(__file__).with_name("cloud_image")
+ETCD = shipped("docs") / "examples" / "etcd"
+#: Runs its arguments with the stand-in's repository on loopback, in namespaces of their own.
+WITH_REPOSITORY = """\
+ip link set lo up; mount -t sysfs none /sys; mount --bind hosts /etc/hosts
+python3 -m http.server --bind 127.0.0.1 --directory repository 80 >/dev/null 2>&1 & trap "kill $!" EXIT
+"$@"
+"""
+
+
+@pytest.fixture(autouse=True)
+def project(tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+
+
+def run(*command: str) -> str:
+    return subprocess.run(command, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, timeout=7200).stdout
+
+
+def copy(source: Path, name: str, **changes: object) -> None:
+    """Make ``source`` the project, with ``changes`` in its topology ``name``."""
+    shutil.copytree(source, ".", dirs_exist_ok=True)
+    path = Path(f"topologies/{name}.yaml")
+    path.write_text(yaml.safe_dump(merged(yaml.safe_load(path.read_text()), changes), sort_keys=False))
+
+
+def cut_power(name: str, service: str, within_s: int, driver: str = "virtual") -> str:
+    """Run a power cut of the active node, and return the output."""
+    Path("cut.feature").write_text(
+        f'Feature: Failover\n Scenario: Power cut\n  Given the topology "{name}" is up and "{service}" is answering\n'
+        f'  When the power of the active node is cut\n  Then "{service}" fails over within {within_s} seconds\n'
+    )
+    return run(sys.executable, "-m", "pytest", "cut.feature", f"--driver={driver}")
+
+
+def checks(verdict: Verdict) -> set[str]:
+    """Return the checks that had ``verdict`` in the latest run."""
+    return {each.check for each in judge(*load_run(Path("reports/runs/latest"))).results if each.verdict is verdict}
+
+
+def test_a_healthy_etcd_gets_a_proposal_and_passes_once_it_is_declared():
+    copy(CASES / "etcd-without-a-stack", "plain")
+    assert "stack: {kind: declared, units: [etcd" in run(FENCELINE, "provision", "plain")
+    example = yaml.safe_load((ETCD / "topologies/store.yaml").read_text())
+    copy(CASES / "etcd-without-a-stack", "plain", **{key: example[key] for key in ("provision", "stack", "services")})
+    assert "1 passed" in cut_power("plain", "store", 10)
+    assert {"single leader", "durability"} <= checks(Verdict.PASS)
+
+
+def test_the_planted_mistake_of_the_guide_fails():
+    copy(ETCD, "store", provision={"variables": {"ETCD_OPTIONS": "ETCD_ELECTION_TIMEOUT=20000"}})
+    assert "1 failed" in cut_power("store", "store", 10)
+    assert "failover budget" in checks(Verdict.FAIL)
+
+
+def test_clients_of_patroni_go_through_haproxy_with_a_password():
+    copy(CASES / "patroni-behind-haproxy", "db")
+    assert "1 passed" in cut_power("db", "pgsql", 60)
+    assert "durability" in checks(Verdict.PASS)
+    assert load_run(Path("reports/runs/latest"))[1].services["pgsql"].daemon.client_port == 5000
+
+
+def test_a_database_under_pacemaker_keeps_its_guarantees():
+    copy(CASES / "mariadb-under-pacemaker", "shop")
+    assert "1 passed" in cut_power("shop", "db", 90)
+    assert "durability" in checks(Verdict.PASS)
+
+
+def test_an_nfs_server_gets_a_client():
+    copy(CASES / "nfs-on-debian-13", "share")
+    assert "1 passed" in run(sys.executable, "-m", "pytest", "features", "--driver=virtual")
+    assert {"durability", "NFS locks survive"} <= checks(Verdict.PASS)
+
+
+def test_sbd_survives_a_cold_start():
+    copy(CASES / "sbd-resets-at-cold-start", "share")
+    assert "1 passed" in cut_power("share", "nfs", 173)
+
+
+def test_the_tasks_of_a_stock_server_name_their_driver():
+    copy(CASES / "ordinary-server-tasks", "blank", nodes={"e1": {"disk": "8G"}})
+    output = run(FENCELINE, "provision", "blank")
+    assert "The driver libvirt boots a stock server" in output and "No space left" not in output
+
+
+@pytest.fixture
+def stand_in() -> None:
+    """Put the cloud image and its repository into the project. It is built once, in the cache."""
+    folder = Path(os.environ.get("FENCELINE_STAND_IN", cache_dir() / "stand-in"))
+    if not (folder / "repository").exists():
+        folder.mkdir(parents=True, exist_ok=True)
+        subprocess.run([CLOUD / "make-image.sh"], cwd=folder, check=True, timeout=3600)
+    shutil.copy2(folder / "cloud.qcow2", ".")
+    shutil.copytree(folder / "repository", "repository")
+
+
+def test_the_stand_in_passes_the_doctor_and_the_tasks_of_a_stock_server(stand_in):
+    assert "can be a node" in run(FENCELINE, "doctor", "--image", "cloud.qcow2")
+    copy(CASES / "ordinary-server-tasks", "blank", nodes={"e1": {"disk": "8G"}}, guest={"image": "../cloud.qcow2"})
+    assert "declare the service" in run(FENCELINE, "provision", "blank")  # the script succeeds, and builds no cluster
+
+
+def test_pacemaker_on_the_stand_in(stand_in):
+    copy(CLOUD, "el")
+    Path("hosts").write_text("127.0.0.1 localhost repository.example.test\n")
+    isolated = "unshare", "--mount", "--net", "sh", "-ec", WITH_REPOSITORY, "sh"
+    assert "is provisioned" in run(*isolated, FENCELINE, "provision", "el", "--force")
+    assert "4 passed" in run(sys.executable, "-m", "pytest", "features/el.feature", "--driver=libvirt")
+    assert "1 failed" in run(sys.executable, "-m", "pytest", "features/mistake.feature", "--driver=libvirt")
+    assert "single mount" in checks(Verdict.FAIL)
