@@ -23,6 +23,14 @@ ip link set lo up; mount -t sysfs none /sys; mount --bind hosts /etc/hosts
 python3 -m http.server --bind 127.0.0.1 --directory repository 80 >/dev/null 2>&1 & trap "kill $!" EXIT
 "$@"
 """
+BLACKOUT = """\
+Feature: Cold start
+  Scenario: All members lose power
+    Given the topology "store" is up and "store" is answering
+    When the power of all cluster nodes is cut at once
+    And all faults are healed
+    Then "store" answers within 90 seconds
+"""
 
 
 @pytest.fixture(autouse=True)
@@ -50,9 +58,13 @@ def cut_power(name: str, service: str, within_s: int, driver: str = "virtual") -
     return run(sys.executable, "-m", "pytest", "cut.feature", f"--driver={driver}")
 
 
+def latest_run() -> Path:
+    return max(Path("reports/runs").glob("2*"))
+
+
 def checks(verdict: Verdict) -> set[str]:
     """Return the checks that had ``verdict`` in the latest run."""
-    return {each.check for each in judge(*load_run(Path("reports/runs/latest"))).results if each.verdict is verdict}
+    return {each.check for each in judge(*load_run(latest_run())).results if each.verdict is verdict}
 
 
 def test_a_healthy_etcd_gets_a_proposal_and_passes_once_it_is_declared():
@@ -70,11 +82,22 @@ def test_the_planted_mistake_of_the_guide_fails():
     assert "failover budget" in checks(Verdict.FAIL)
 
 
+def test_the_command_for_a_cold_start_runs_whenever_all_members_were_off():
+    copy(ETCD, "store", stack={"cold_start": "touch /run/bootstrap"})
+    with Path("build.sh").open("a") as script:
+        script.write(
+            'for node in $FENCELINE_NODES; do ssh $node \'sed -i "/^.Unit/a ConditionPathExists=/run/bootstrap" '
+        )
+        script.write("/lib/systemd/system/etcd.service'; done\n")
+    Path("cold.feature").write_text(BLACKOUT)
+    assert "1 passed" in run(sys.executable, "-m", "pytest", "cold.feature", "--driver=virtual")
+
+
 def test_clients_of_patroni_go_through_haproxy_with_a_password():
     copy(CASES / "patroni-behind-haproxy", "db")
     assert "1 passed" in cut_power("db", "pgsql", 60)
     assert "durability" in checks(Verdict.PASS)
-    assert load_run(Path("reports/runs/latest"))[1].services["pgsql"].daemon.client_port == 5000
+    assert load_run(latest_run())[1].services["pgsql"].daemon.client_port == 5000
 
 
 def test_a_database_under_pacemaker_keeps_its_guarantees():
