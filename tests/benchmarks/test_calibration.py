@@ -88,7 +88,9 @@ class Net:
         return before, self.simulation.clock.now_ns()
 
     def ask(self, target, _address):
-        probe = _Probe(target, target.address, SimpleNamespace(close=lambda: None), None, self.simulation.clock.now_ns())
+        probe = _Probe(
+            target, target.address, SimpleNamespace(close=lambda: None), None, self.simulation.clock.now_ns()
+        )
         self.client._open_probes[target].append(probe)
 
         def connected():

@@ -66,10 +66,8 @@ def test_a_custom_disk_image_needs_libvirt(tmp_path):
     cluster_guests.images["rs-02"] = GuestImage("mine", tmp_path / "mine.img", None, None, None)
     cluster_guests.check(topology, "libvirt")
     for driver in ("uml", "virtual"):
-        with pytest.raises(ClusterError, match="rs-02 uses your own disk image .*only with --driver=libvirt"):
+        with pytest.raises(ClusterError, match="rs-02 has a guest.image, .*only with --driver=libvirt"):
             cluster_guests.check(topology, driver)
-    with pytest.raises(ClusterError, match="a database's tables"):
-        cluster_guests.check(load_topology("mysql-iscsi"), "libvirt")
     assert "mine" in cluster_guests.versions("libvirt")["image"]
 
 

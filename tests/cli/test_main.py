@@ -78,7 +78,6 @@ def test_the_set_of_commands():
         ("image", "prune"),
         ("image", "path"),
         ("image", "key"),
-        ("image", "unit"),
         ("kernel",),
         ("kernel", "build"),
         ("kernel", "check"),

@@ -15,6 +15,7 @@ from types import SimpleNamespace as Thing
 import pytest
 
 from fenceline.guest.ledger import Ledger, handle_request
+from fenceline.model.login import DEFAULT_LOGIN
 from fenceline.observe.append_client import AppendClient
 from fenceline.observe.http_writer import parse_record, parse_records
 from fenceline.observe.log import EventLog
@@ -153,6 +154,8 @@ def test_records_are_acknowledged_and_read_back(tmp_path, port):
         asked_every=None,
         port=port,
         active="one",
+        endpoints=(),
+        login=DEFAULT_LOGIN,
         client=None,
         supports_appends=True,
         records=None,

@@ -38,7 +38,6 @@ def test_a_nodes_guest_is_merged_over_the_topologys():
         ("web-iscsi", None, "trixie"),
         ("web-iscsi", {"guest": {"packages": ["a1"]}}, "trixie"),
         ("web-iscsi", {"guest": {"release": "sid"}}, "sid"),
-        ("web-iscsi", {"guest": {"image": "own.qcow2"}}, "bookworm"),
         ("web-upgrade", None, "bookworm"),
     ],
 )

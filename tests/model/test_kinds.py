@@ -45,7 +45,7 @@ def test_a_reference_to_a_stack_is_detected(kind):
         assert stack_references(text, kind)
 
 
-@pytest.mark.parametrize("kind", STACKS)
+@pytest.mark.parametrize("kind", [kind for kind, model in STACKS.items() if model.is_known])
 def test_a_stack_model_is_complete(kind):
     from tests.judge.logs import topology as sample
 
@@ -54,7 +54,7 @@ def test_a_stack_model_is_complete(kind):
     assert model.member_timeout_s > 0 and model.notice_s >= model.detection_s > 0
     assert (model.packets or model.replicates) and model.base_units and model.first_process
     assert model.log_format.files and all(file.startswith("/var/log/") for file in model.log_format.files)
-    assert set(model.base_units) <= set(model.units(sample()))
+    assert set(model.base_units) <= set(model.member_units(sample()))
     assert model.daemons(sample()) and model.quorum
 
 

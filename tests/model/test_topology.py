@@ -68,6 +68,12 @@ INCONSISTENT = {
     "provision with a generated stack": ({"provision": {"script": "build.sh"}}, "stack: with provision"),
     "provision without clients": (PROVISIONED | {"networks__service": GONE}, "networks: provision needs a network"),
     "provision with an upgrade": (PROVISIONED | {"upgrade": {"release": "trixie"}}, "provision: cannot be combined"),
+    "image without provision": ({"guest": {"image": "/a.qcow2"}}, "guest.image: Fenceline writes no cluster"),
+    "disk without provision": ({"nodes__rs_01": {"disk": "8G"}}, "nodes.rs-01.disk: is for a topology with provision"),
+    "image with a bond": (
+        PROVISIONED | {"guest": {"image": "/a.qcow2"}, "networks__service__bond": {}},
+        "networks.service.bond: is not supported with guest.image",
+    ),
     "group with an unknown machine": (
         PROVISIONED | {"provision": {"script": "build.sh", "groups": {"web": ["x"]}}},
         "provision.groups.web: there is no 'x'",
@@ -851,7 +857,7 @@ def test_every_message_has_a_test_case(module):
             {"networks__heartbeat__subnet": "10.71.1.1/24"},
             "networks.heartbeat.subnet: must be the address of an IPv4 network",
         ),
-        ({"stack__kind": "magic"}, "stack: no installed plug-in provides the stack 'magic'; there are heartbeat, "),
+        ({"stack__kind": "magic"}, "stack: no installed plug-in provides the stack 'magic'; there are declared, "),
         (
             {"storage__tapes": {}},
             "storage.tapes: no installed plug-in provides the storage 'tapes'; there are drbd, iscsi, "

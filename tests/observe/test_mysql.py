@@ -15,6 +15,7 @@ import pytest
 from fenceline.core.clock import HOST_CLOCK
 from fenceline.core.errors import Timeout
 from fenceline.model.daemon import RECORDS_TABLE
+from fenceline.model.login import DEFAULT_LOGIN
 from fenceline.observe import database_client
 from fenceline.observe.append_client import AppendClient
 from fenceline.observe.client import ClientObserver
@@ -175,6 +176,8 @@ def topology(port):
         is_probed=False,
         probe_interval_s=None,
         active="one",
+        endpoints=(),
+        login=DEFAULT_LOGIN,
         client=None,
         supports_appends=True,
         records=None,
@@ -274,7 +277,7 @@ def test_a_stop_in_the_middle_of_a_connect_ends_that_thread_for_good(database, m
     monkeypatch.setattr("fenceline.observe.database_client.APPEND_TIMEOUT_S", 0.1)
     trying, proceed, connections, ended = threading.Event(), threading.Event(), [], []
 
-    def connect(within):
+    def connect(endpoint, within):
         if not connections:
             connections.append(None)
             trying.set()
@@ -286,7 +289,11 @@ def test_a_stop_in_the_middle_of_a_connect_ends_that_thread_for_good(database, m
     done = threading.Event()
     writer = database_client.DatabaseWriter(
         Thing(connect=connect, log_in=MysqlSession, clock=HOST_CLOCK),
-        Thing(next_number=lambda: next(numbers), record_result=lambda *row: (ended.append(row), done.set())),
+        Thing(
+            endpoint=("127.0.0.1", database.port),
+            next_number=lambda: next(numbers),
+            record_result=lambda *row: (ended.append(row), done.set()),
+        ),
     )
     writer.start()
     assert trying.wait(WAIT_TIMEOUT_S)

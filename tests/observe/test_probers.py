@@ -9,6 +9,7 @@ from types import SimpleNamespace as Thing
 
 import pytest
 
+from fenceline.model.login import DEFAULT_LOGIN
 from fenceline.observe.client import ClientObserver
 from fenceline.observe.dialogue import Answer, HttpDialogue
 from fenceline.observe.pgsql import PgsqlDialogue, message
@@ -48,7 +49,7 @@ def test_a_null_value_names_no_node():
     [
         (ERROR, "error 57P03: the database system is starting up"),
         (LOGIN + ERROR, "error 57P03: the database system is starting up"),
-        (message(b"R", b"\0\0\0\x0a"), "PostgreSQL wants a password: use trust in its pg_hba.conf"),
+        (message(b"R", b"\0\0\0\x0a"), "PostgreSQL wants a password: give the application a login"),
     ],
 )
 def test_postgresql_errors(raw, error):
@@ -125,6 +126,8 @@ def test_a_tcp_probe_only_connects(log, loop):
             is_probed=False,
             probe_interval_s=None,
             active="one",
+            endpoints=(),
+            login=DEFAULT_LOGIN,
             client=None,
         )
         observer = ClientObserver(
@@ -157,6 +160,8 @@ def test_a_command_probe(log, loop, line, ok, node, error):
         is_probed=False,
         probe_interval_s=None,
         active="one",
+        endpoints=(),
+        login=DEFAULT_LOGIN,
         client=None,
     )
     inside = Thing(tcp_socket=socket.socket, entered=contextlib.nullcontext)

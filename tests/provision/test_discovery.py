@@ -9,13 +9,13 @@ import pytest
 import yaml
 
 from fenceline.bring_up.on_demand import ProvisionError
+from fenceline.config.formats.patroni import primary_port
 from fenceline.core.errors import ClusterError
 from fenceline.core.progress import Progress
 from fenceline.guest.ssh import Result
 from fenceline.model.load import load_with_overrides, parse_topology
 from fenceline.model.probes import other_endpoints
 from fenceline.provision.discovery import _patroni_file, discover
-from fenceline.stacks.patroni.provisioned import primary_port
 
 STORAGE = {
     "nodes": {"san": {"role": "storage"}},
@@ -137,7 +137,7 @@ def test_a_second_address_is_probed(project):
 
 def test_patronis_live_settings_replace_those_of_its_first_start():
     live, first = '{"ttl": 20, "synchronous_mode": true}', "name: a\nbootstrap: {dcs: {ttl: 30, loop_wait: 9}}"
-    session = SimpleNamespace(run=lambda command, text="": SimpleNamespace(out=live if "/config" in command else first))
+    session = SimpleNamespace(run=lambda command, **_: SimpleNamespace(out=live if "/config" in command else first))
     cluster = SimpleNamespace(poll=lambda *_, **__: None)
     document = yaml.safe_load(_patroni_file(cluster, SimpleNamespace(session=session)))
     assert document == {"name": "a", "bootstrap": {"dcs": {"ttl": 20, "synchronous_mode": True}}}

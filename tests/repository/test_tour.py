@@ -23,7 +23,9 @@ def test_the_tour_has_one_of_each():
         if "tour" in scenario.tags
     ]
     topologies = [topology_of(steps) for steps in tour]
-    assert {topology.stack.kind for topology in topologies} == set(STACKS)
+    assert {topology.stack.kind for topology in topologies} == {
+        kind for kind, model in STACKS.items() if model.is_known
+    }
     assert {kind for topology in topologies for kind in storage_kinds_in(topology)} == set(storage_kinds())
     assert {family(name) for steps in tour for name in faults_of(steps, step_definitions())} == {
         family(name) for name, fault in FAULTS.items() if fault.__module__.startswith("fenceline.")

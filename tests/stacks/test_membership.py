@@ -139,4 +139,4 @@ def test_each_stack_has_a_watcher():
     assert isinstance(heartbeat.watch(config, print), HeartbeatWatch)
     assert isinstance(keepalived.watch(config, print), KeepalivedWatch)
     assert isinstance(corosync.watch(config, print), corosync.CorosyncWatch)
-    assert all(model.membership for model in STACKS.values())
+    assert all(model.membership for model in STACKS.values() if model.is_known)

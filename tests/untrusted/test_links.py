@@ -51,7 +51,7 @@ def test_a_missing_file_behind_a_link_inside_is_confined(sent):
     assert confined(sent, "link/new/file") == sent / "link/new/file"
 
 
-@pytest.mark.parametrize("changes", [{"guest": {"image": "data/link"}}, {"stack": {"config": "data"}}])
+@pytest.mark.parametrize("changes", [{"guest": {"debs": "data/link"}}, {"stack": {"config": "data"}}])
 def test_a_topology_reads_nothing_through_a_long_link(sent, host, changes, capsys):
     long_link(sent / "data/link", host / "secret")
     assert main(["topology", "check", str(write_topology(sent / "t.yaml", changes))]) != 0

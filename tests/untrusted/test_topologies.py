@@ -40,7 +40,6 @@ HOST_PATHS = {
     "stack.config": lambda path: {"stack": {"config": path}},
     "guest.debs": lambda path: {"guest": {"debs": path}},
     "upgrade.debs": lambda path: {"upgrade": {"debs": [path]}},
-    "nodes.rs-01.guest.image": lambda path: {"nodes": {"rs-01": {"guest": {"image": f"{path}/secret"}}}},
     "guest.sources": lambda path: {"guest": {"sources": [f"deb [trusted=yes] file:{path} ./"]}},
     "upgrade.sources": lambda path: {"upgrade": {"sources": [f"deb [signed-by={path}/secret] http://a b main"]}},
 }

@@ -385,6 +385,11 @@ class StackModel(Strict):
         """Return a ``fenceline.diagnosis.base.Diagnosis`` of the ``failure`` of a run, or None."""
         return None
 
+    @classmethod
+    def live_settings(cls, session: Any, document: Mapping[str, Any]) -> str:
+        """Return the settings that a provisioned member reports in place of those in its file ``document``, or ""."""
+        return ""
+
     def complete_provisioning(self, topology: TopologyView, sessions: Mapping[str, Any]) -> list[str]:
         """Add what the observers need to the running cluster that the topology's ``provision`` has built.
 

@@ -211,7 +211,7 @@ class _Draft:
 
         listener = make_socket(socket.SOCK_STREAM)
         listener.bind((str(harness_address(topology, topology.networks_with("management")[0])), mirror_proxy.PORT))
-        fabric.ip_batch([f"route add local {ADDRESSES} dev lo"])
+        fabric.run(["ip", "route", "add", "local", str(ADDRESSES), "dev", "lo"])
         with (
             mirror_proxy.serving(listener, mirrors, executor),
             contextlib.closing(Gateway(make_socket, executor)) as gateway,

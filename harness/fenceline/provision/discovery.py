@@ -9,6 +9,7 @@ from __future__ import annotations
 import json
 import re
 from dataclasses import dataclass, field
+from functools import partial
 from typing import Any, cast
 
 import yaml
@@ -34,10 +35,10 @@ from fenceline.model.stack import STACKS
 from fenceline.model.storage import storage_kinds_in
 from fenceline.model.topology_fields import TopologyFields
 from fenceline.provision.services import Services
-from fenceline.stacks.patroni import provisioned as patroni
 
 _SETTLE_TIMEOUT_S = 180
 _HAS_DC = "timeout 10 crmadmin --dc_lookup | grep -q ': .'"
+_PRINT_PATRONI_FILE = r"cat $(tr '\0' '\n' </proc/$(pgrep -ox patroni)/cmdline | grep -E '\.ya?ml$') </dev/null"
 #: Prints, for each running service: its unit, the name of its main process, and the ids of all its processes.
 _LIST_UNITS = """\
 for unit in $(systemctl list-units --plain --no-legend --type=service --state=running | cut -d' ' -f1); do
@@ -151,12 +152,10 @@ def _patroni_file(cluster: ProvisionedCluster, member: Member) -> str:
 
     Those in the file count only at the first start. ``patronictl edit-config`` changes them afterwards.
     """
-    document = parse_patroni(Source("patroni.yml", member.session.run(patroni.PRINT_FILE).out))
-    patroni.write_access(member.session, document)
-    cluster.poll(
-        lambda: bool(member.output(patroni.PRINT_SETTINGS)), _SETTLE_TIMEOUT_S, "Patroni's API", interval_s=1.0
-    )
-    settings = parse_patroni(Source("Patroni's API", member.session.run(patroni.PRINT_SETTINGS).out))
+    document = parse_patroni(Source("patroni.yml", member.session.run(_PRINT_PATRONI_FILE).out))
+    read = partial(STACKS["patroni"].live_settings, member.session, document)
+    cluster.poll(lambda: bool(read()), _SETTLE_TIMEOUT_S, "Patroni's API", interval_s=1.0)
+    settings = parse_patroni(Source("Patroni's API", read()))
     return yaml.safe_dump(document | {"bootstrap": section(document, "bootstrap") | {"dcs": settings}}, sort_keys=False)
 
 

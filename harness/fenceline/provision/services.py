@@ -14,13 +14,13 @@ from typing import Any
 
 import yaml
 
-from fenceline.applications.nfs_server import NfsServer
 from fenceline.attach.discovery import Listener, Member
 from fenceline.bring_up.cluster import ProvisionedCluster
 from fenceline.bring_up.on_demand import ProvisionError
 from fenceline.config.adopt.adopted_project import Project
 from fenceline.config.adopt.software.nfs import mounted_path
 from fenceline.config.adopt.stubs import ADDRESS_PROBE_PORT
+from fenceline.config.formats.patroni import primary_port, superuser
 from fenceline.core.terminal import one_line
 from fenceline.model.addressing import address, service_subnet, with_ipv6
 from fenceline.model.filesystems import CLUSTER_FILESYSTEMS
@@ -29,7 +29,6 @@ from fenceline.model.provision import OWN_CLIENT
 from fenceline.model.provisioned_services import DATABASE_PROBES
 from fenceline.model.storage import storage_kinds, storage_kinds_in
 from fenceline.model.topology_fields import TopologyFields
-from fenceline.stacks.patroni import provisioned as patroni
 
 Entry = dict[str, Any]
 _ADDRESS_TIMEOUT_S = 60.0
@@ -155,7 +154,7 @@ class Services:
             yield from self._filesystem(entry)
         elif entry["kind"] == "virtual-server":
             yield entry | {"real_servers": self._real_servers()}
-        elif entry["kind"] in ("vip", "export") or entry.get("name") == NfsServer.name:
+        elif entry["kind"] in ("vip", "export") or (entry["kind"] == "daemon" and _entries(service, "export")):
             yield entry
         elif entry["kind"] == "resource":
             application = self._application(service, entry)
@@ -294,13 +293,11 @@ class Services:
         database, vip = service["group"]
         first = next(iter(self._members.values()))
         document = yaml.safe_load(next(iter(self._files.values())))
-        login, self.password = patroni.superuser(document)
+        login, self.password = superuser(document)
         port = next((each.port for each in _applications(first) if each.process == "postgres"), 5432)
         database |= {"local_disk": None, "setup": [], "packages": [], "port": port, "login": login}
         database |= {"probe": {"pgsql": DATABASE_PROBES["pgsql"]}}
-        if proxy_port := patroni.primary_port(
-            first.output("pgrep -x haproxy >/dev/null && cat /etc/haproxy/haproxy.cfg")
-        ):
+        if proxy_port := primary_port(first.output("pgrep -x haproxy >/dev/null && cat /etc/haproxy/haproxy.cfg")):
             database["client_port"] = proxy_port
         if own:
             vip["address"] = own[0]

@@ -45,6 +45,8 @@ def test_a_command_that_never_succeeds_proves_nothing():
     assert started().end(60).check("single leader").verdict is Verdict.UNKNOWN
 
 
-@pytest.mark.parametrize(("log", "check"), [(green(), "single leader"), (started().end(60), "no service without quorum")])
+@pytest.mark.parametrize(
+    ("log", "check"), [(green(), "single leader"), (started().end(60), "no service without quorum")]
+)
 def test_a_check_that_does_not_fit_the_stack_is_not_applicable(log, check):
     assert log.check(check).verdict is Verdict.NOT_APPLICABLE

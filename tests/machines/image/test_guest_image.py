@@ -57,11 +57,11 @@ def test_a_user_supplied_disk_is_used_as_it_is(tmp_path):
         disk.write_bytes(begins)
         ensured = guest_image.ensure_image(print, Guest(image=str(disk)))
         assert ensured.boots_itself and ensured.facts["format"] == form and ensured.versions() == {}
-    with pytest.raises(ImageError, match="packages can't be added to"):
+    with pytest.raises(ImageError, match="packages cannot be added to"):
         guest_image.ensure_image(print, Guest(image=str(disk), debs=("x.deb",)))
     with pytest.raises(ImageError, match="No such file.*name a bootable"):
         guest_image.ensure_image(print, Guest(image=str(tmp_path / "none")))
-    with pytest.raises(ValueError, match="packages: cannot be combined with your own disk image"):
+    with pytest.raises(ValueError, match="packages: cannot be combined with an image"):
         Guest(image="x", packages=("nginx",))
     assert (
         Guest(image="x").merged_over(Guest(packages=("nginx",)))

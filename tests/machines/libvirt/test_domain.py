@@ -1,8 +1,8 @@
 """The domain XML, without libvirt."""
 
-import base64
 import xml.etree.ElementTree as ET
 from dataclasses import replace
+from pathlib import Path
 
 import pytest
 
@@ -45,17 +45,12 @@ def test_no_initrd_where_the_image_has_none():
     assert parsed(initrd=None).find("os/initrd") is None
 
 
-def test_a_user_supplied_disk_boots_itself_and_gets_the_seed_unit():
-    domain = parsed(kernel=None)
+def test_a_cloud_image_boots_itself_on_a_current_cpu_with_a_watchdog():
+    domain = parsed(replace(SPEC, cloud_seed=Path("/seed.iso"), cpus=2), kernel=None, firmware=Path("/OVMF.fd"))
     assert domain.find("os/kernel") is None and domain.find("os/boot").get("dev") == "hd"
-    assert domain.find("os/smbios").get("mode") == "sysinfo"
-    credentials = dict(
-        entry.text.removeprefix("io.systemd.credential.binary:").split("=", 1)
-        for entry in domain.iterfind("sysinfo/oemStrings/entry")
-    )
-    unit = base64.b64decode(credentials["systemd.extra-unit.fenceline-seed.service"]).decode()
-    assert "-f /dev/vdb" in unit and "Before=sysinit.target" in unit
-    assert b"Wants=fenceline-seed.service" in base64.b64decode(credentials["systemd.unit-dropin.sysinit.target"])
+    assert (domain.findtext("os/loader"), domain.findtext("vcpu")) == ("/OVMF.fd", "2")
+    assert domain.find("cpu").get("mode") == "maximum" and domain.find("devices/watchdog") is not None
+    assert domain.findall("devices/disk/source")[-1].get("file") == "/seed.iso"
 
 
 def test_disks_in_order_with_a_readonly_seed():

@@ -49,7 +49,7 @@ def rig(tmp_path, monkeypatch):
         )[1],
     )
     image = SimpleNamespace(
-        rootfs=tmp_path / "rootfs", qemu_kernel=tmp_path / "vmlinuz", qemu_initrd=None, boots_itself=False
+        rootfs=tmp_path / "rootfs", qemu_kernel=tmp_path / "vmlinuz", qemu_initrd=None, boots_itself=False, facts={}
     )
     events = []
     journal = Journal(tmp_path / "journal.jsonl")

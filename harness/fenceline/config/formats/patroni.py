@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from typing import Any
 
 import yaml
@@ -13,6 +14,10 @@ from fenceline.model.documents import parse_yaml
 #: {setting: (Patroni's default, the least that a topology can describe)} in seconds
 _TIMEOUTS_S = {"ttl": (30, 5), "loop_wait": (10, 1), "retry_timeout": (10, 1)}
 _MAX_TIMEOUT_S = 86400
+#: A health check that only the primary passes (Patroni's manual, "Health check endpoints").
+_PRIMARY_CHECK = re.compile(
+    r"^\s*(option\s+httpchk|http-check\s+send)\b.*\s/(primary|master|leader|read-write)?(\s|$)", re.M
+)
 
 
 def parse_patroni(source: Source) -> dict[str, Any]:
@@ -48,3 +53,23 @@ def patroni_timeout_s(document: dict[str, Any], key: str) -> float:
     """Return ``ttl``, ``loop_wait`` or ``retry_timeout``."""
     (default, least), value = _TIMEOUTS_S[key], dynamic_settings(document).get(key)
     return float(min(max(value, least), _MAX_TIMEOUT_S) if isinstance(value, int) else default)
+
+
+def superuser(document: dict[str, Any]) -> tuple[dict[str, Any], str]:
+    """Return the fields of the superuser's login, and its password. ``document`` has the live dynamic settings."""
+    account = section(document, "postgresql", "authentication", "superuser")
+    parameters = section(dynamic_settings(document), "postgresql", "parameters")
+    parameters = parameters | section(document, "postgresql", "parameters")
+    has_tls = str(parameters.get("ssl")).lower() in ("on", "true")
+    return {"user": str(account.get("username", "postgres")), "tls": has_tls}, str(account.get("password") or "")
+
+
+def primary_port(haproxy_cfg: str) -> int | None:
+    """Return the first port on which HAProxy leads to the primary, or None."""
+    sections = re.split(r"(?m)^(?=\s*(?:listen|frontend|backend)\s)", re.sub(r"#.*", "", haproxy_cfg))
+    backends = [text.split()[1] for text in sections if text.split()[:1] == ["backend"] and _PRIMARY_CHECK.search(text)]
+    for text in sections:
+        is_primary = _PRIMARY_CHECK.search(text) or set(re.findall(r"default_backend\s+(\S+)", text)) & set(backends)
+        if is_primary and (bound := re.search(r"(?m)^\s*bind\s+\S*:(\d{1,5})\b", text)):
+            return int(bound[1])
+    return None

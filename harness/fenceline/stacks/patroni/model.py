@@ -16,6 +16,12 @@ if TYPE_CHECKING:
 class Patroni(PatroniSettings):
     """Patroni, with etcd on every member. The PostgreSQL instance that holds the leader key is the primary."""
 
+    @classmethod
+    def live_settings(cls, session: Any, document: Mapping[str, Any]) -> str:
+        from fenceline.stacks.patroni.provisioned import live_settings
+
+        return live_settings(session, document)
+
     def diagnosis(self, failure: Any) -> Any:
         from fenceline.stacks.patroni.diagnosis import PatroniDiagnosis
 

@@ -6,19 +6,11 @@ The keys are those of Patroni's manual, "YAML Configuration Settings".
 from __future__ import annotations
 
 import json
-import re
 from collections.abc import Mapping
 from typing import Any
 
 from fenceline.stacks.patroni.membership import ETCD_TLS_FILE
 from fenceline.stacks.patroni.settings import API, CURL, CURL_HOME
-
-PRINT_FILE = r"cat $(tr '\0' '\n' </proc/$(pgrep -ox patroni)/cmdline | grep -E '\.ya?ml$') </dev/null"
-PRINT_SETTINGS = f"{CURL} -fsm 5 {API}/config"
-#: A health check that only the primary passes (Patroni's manual, "Health check endpoints").
-_PRIMARY_CHECK = re.compile(
-    r"^\s*(option\s+httpchk|http-check\s+send)\b.*\s/(primary|master|leader|read-write)?(\s|$)", re.M
-)
 
 
 def _section(document: Any, *keys: str) -> dict[str, Any]:
@@ -27,8 +19,11 @@ def _section(document: Any, *keys: str) -> dict[str, Any]:
     return document if isinstance(document, dict) else {}
 
 
-def write_access(session: Any, document: Mapping[str, Any]) -> None:
-    """Write the files with which curl and the guest agent use the API and etcd as the member's ``document`` says.
+def live_settings(session: Any, document: Mapping[str, Any]) -> str:
+    """Return the dynamic settings as the API reports them, or "" while it does not answer.
+
+    It first writes the files with which curl and the guest agent use the API and etcd as the member's ``document``
+    says.
 
     Raises:
         FencelineError: If the member does not answer.
@@ -46,23 +41,4 @@ def write_access(session: Any, document: Mapping[str, Any]) -> None:
     session.run(f"install -m 600 /dev/stdin {CURL_HOME}/.curlrc", text=curlrc)
     if "https" in (store.get("protocol"), str(store.get("url")).partition(":")[0]):
         session.run(f"cat >{ETCD_TLS_FILE}", text=json.dumps([store.get("cert"), store.get("key")]))
-
-
-def superuser(document: Mapping[str, Any]) -> tuple[dict[str, Any], str]:
-    """Return the fields of the superuser's login, and its password. ``document`` has the live dynamic settings."""
-    account = _section(document, "postgresql", "authentication", "superuser")
-    parameters = _section(document, "bootstrap", "dcs", "postgresql", "parameters")
-    parameters = parameters | _section(document, "postgresql", "parameters")
-    has_tls = str(parameters.get("ssl")).lower() in ("on", "true")
-    return {"user": str(account.get("username", "postgres")), "tls": has_tls}, str(account.get("password") or "")
-
-
-def primary_port(haproxy_cfg: str) -> int | None:
-    """Return the first port on which HAProxy leads to the primary, or None."""
-    sections = re.split(r"(?m)^(?=\s*(?:listen|frontend|backend)\s)", re.sub(r"#.*", "", haproxy_cfg))
-    backends = [text.split()[1] for text in sections if text.split()[:1] == ["backend"] and _PRIMARY_CHECK.search(text)]
-    for text in sections:
-        is_primary = _PRIMARY_CHECK.search(text) or set(re.findall(r"default_backend\s+(\S+)", text)) & set(backends)
-        if is_primary and (bound := re.search(r"(?m)^\s*bind\s+\S*:(\d{1,5})\b", text)):
-            return int(bound[1])
-    return None
+    return str(session.run(f"{CURL} -fsm 5 {API}/config", check=False).out)
