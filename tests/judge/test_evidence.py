@@ -114,6 +114,12 @@ def base(ready: bool = True, load: bool = True, ticks: bool = True) -> Log:
             "rs-02 was silent for 12",
         ),
         (
+            "firmware writes to the agent's port",
+            base(ticks=False).ticks(0, 30, A).ticks(0, 10, B).add(19, "guest", B, "log", file="agent", line="BdsDxe"),
+            UNKNOWN,
+            "rs-02 was silent for the last 20",
+        ),
+        (
             "silent, as its node hangs",
             base(ticks=False).ticks(0, 30, A).ticks(0, 10, B).ticks(22, 30, B).fault(10, "hang", B),
             PASS,

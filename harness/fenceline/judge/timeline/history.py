@@ -24,6 +24,7 @@ from fenceline.model.event import (
     FilesystemUse,
     LinkChange,
     Listen,
+    LoggedLine,
     MalformedEvent,
     Mount,
     Power,
@@ -121,8 +122,12 @@ class History:
 
     @once_per_run
     def reports_of(self, node: str) -> list[Event]:
-        """Return all events from the guest agent of ``node``."""
-        return [event for event in self.events if event.node == node and event.source == "guest"]
+        """Return all events from the guest agent of ``node``.
+
+        Notes in the agent's log do not count: Fenceline writes them too, as when firmware uses the agent's port.
+        """
+        events = (event for event in self.events if event.node == node and event.source == "guest")
+        return [event for event in events if not (isinstance(event, LoggedLine) and event.file == "agent")]
 
     def boots(self, node: str, during: Span = ALWAYS) -> list[PoweredOn]:
         """Return the events in which ``node`` was powered on."""
