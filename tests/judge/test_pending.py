@@ -501,3 +501,8 @@ def test_a_service_that_keeps_failing_has_not_settled(down_s, period_s, until_s,
     for start_s in range(10, until_s, period_s):
         log.bad(start_s, start_s + down_s, took=0.004).good(start_s + down_s, start_s + period_s, A)
     assert ("web, which keeps failing requests" in dict(pending_at(log, now_s))) is is_pending
+
+
+def test_a_relapse_that_does_not_end_is_an_ordinary_outage():
+    log = base().good(0, 10, A).bad(10, 11, took=0.004).good(11, 12, A).bad(12, 18, took=0.004)
+    assert list(dict(pending_at(log, 18))) == ["web, which does not answer"]

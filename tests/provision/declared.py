@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from pathlib import Path
 from typing import Any
 from unittest import mock
 
@@ -18,7 +19,7 @@ _RESULT = ProvisionResult.model_construct(
 )
 
 
-def etcd_topology(**changes: Any) -> Topology:
-    """Return the topology ``store`` with ``changes``, as if it had been provisioned."""
+def etcd_topology(folder: Path = EXAMPLE / "topologies", **changes: Any) -> Topology:
+    """Return the topology ``store`` in ``folder`` with ``changes``, as if it had been provisioned."""
     with mock.patch.object(load, "read_result", return_value=_RESULT):
-        return load.load_with_overrides("store", [EXAMPLE / "topologies"], changes, "the test")
+        return load.load_with_overrides("store", [folder], changes, "the test")

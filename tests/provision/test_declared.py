@@ -3,12 +3,16 @@
 from __future__ import annotations
 
 import pytest
+import yaml
 
+from fenceline.config.adopt.acceptance_feature import feature_text
+from fenceline.config.source.failover_budget import Budget
 from fenceline.model.load import TopologyError
+from fenceline.model.probes import unprobed_services
 from fenceline.observe.scram import final_message
 from fenceline.observe.targets import all_targets
 from fenceline.scenario.roles import assign_roles
-from tests.provision.declared import etcd_topology
+from tests.provision.declared import EXAMPLE, etcd_topology
 
 
 def application(**fields):
@@ -39,6 +43,24 @@ def test_clients_take_the_declared_route():
 def test_a_wrong_declaration_is_refused(changes, message):
     with pytest.raises(TopologyError, match=message):
         etcd_topology(**changes)
+
+
+@pytest.mark.parametrize("majority", [True, False])
+def test_a_member_that_starts_alone_must_serve_unless_it_needs_a_majority(majority):
+    text = feature_text(etcd_topology(stack={"majority": majority}), Budget((), 10, 10), [])
+    assert ('counted from "node e1 is switched on"' in text) is not majority
+
+
+def test_a_login_makes_the_writes_tested(tmp_path):
+    def not_tested(**fields):
+        path = tmp_path / "store.yaml"
+        raw = yaml.safe_load((EXAMPLE / "topologies/store.yaml").read_text())
+        raw["provision"] = {"script": "store.yaml"} | application(port=2379, probe={"pgsql": "select 1"}, **fields)
+        path.write_text(yaml.safe_dump(raw))
+        return list(unprobed_services(etcd_topology(tmp_path)))
+
+    assert not_tested(login={"user": "app"}) == []
+    assert not_tested() == ["whether store takes writes and keeps them: clients need its records or a login"]
 
 
 def test_scram_gives_the_proof_of_rfc_7677():

@@ -211,7 +211,7 @@ def _placeholders() -> list[tuple[str, str]]:
         ),
         ("TOPOLOGY", "The name of a topology, or the path of its file."),
         ("SERVICE, LUN, RESOURCE, DRBD, UNIT, PINGED", "A name from the topology."),
-        ("DAEMON", "; ".join(f"{kind}: {_code(model.known_daemons)}" for kind, model in STACKS.items())),
+        ("DAEMON", "; ".join(f"{kind}: {_code(model.known_daemons) or 'its units'}" for kind, model in STACKS.items())),
         ("PROFILE", "The name of a chaos profile, which says which random faults are generated and how often."),
         ("INVARIANT", "The name of an [invariant](invariants.md)."),
         ("FAULT, PARAMETERS", "The name of a [fault](faults.md), and its parameters as `name=value`."),

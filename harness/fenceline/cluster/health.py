@@ -34,7 +34,7 @@ def health_problems(cluster: ClusterHandle) -> list[str]:
     try:
         state = cluster.state()
         if cluster.topology.stack.leader_command and (leaders := cluster.agents.leaders()) != [state.coordinator]:
-            problems.append(f"{' and '.join(leaders)} all lead" if len(leaders) > 1 else "no member is the leader")
+            return [f"{' and '.join(leaders)} all lead" if len(leaders) > 1 else "no member is the leader"]
         problems += state_problems(cluster, state)
         # a node that has just resumed does not know yet about the fencing that another node has requested
         for node in sorted(_nodes_that_requested_fencing(cluster) - {state.seen_by}):

@@ -60,7 +60,9 @@ class ObservedCauses(Diagnosis):
             said = next(
                 filter(None, (failure.complaint(span, node, units) for node in self.topology.cluster_nodes)), ""
             )
-            yield Wait(span, Cause("no-leader", f"no member was the leader{said}"))
+            yield Wait(
+                span, Cause("no-leader", f"no member was the leader, and requests failed{self._error(span)}{said}")
+            )
         for held in leaders:
             for span in times_of([held]) & failure.downtime:
                 text = f"{held.node} was the leader, but requests failed{self._error(span)}"

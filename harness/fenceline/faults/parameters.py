@@ -267,7 +267,9 @@ def _names(value: Any) -> tuple[str, ...]:
 
 
 def _describe_daemons() -> str:
-    return "one of " + "; ".join(f"{kind}: {', '.join(model.known_daemons)}" for kind, model in STACKS.items())
+    return "one of " + "; ".join(
+        f"{kind}: {', '.join(model.known_daemons) or 'its units'}" for kind, model in STACKS.items()
+    )
 
 
 def _disk_lister(disk_key: str) -> Callable[[Topology], Iterable[str]]:

@@ -479,6 +479,10 @@ def _relapses(history: History) -> Iterator[PendingItem]:
         return  # waiting would only prolong the fault; the run settles again after the healing
     for name in history.topology.services:
         outages = service_outages(history, name)
+        if any(
+            each.end_ns is None and each.failed_share == 1 and each.start_ns < recently.start_ns for each in outages
+        ):
+            continue  # it does not answer at all
         earlier_ends_ns = [-FOREVER, *(history.span_of(outage).end_ns for outage in outages)]
         relapses = [
             outage

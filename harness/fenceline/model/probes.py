@@ -23,12 +23,12 @@ def unprobed_services(topology: Topology) -> Iterator[str]:
             continue
         if service.vip and service.vip.probe_port:
             yield f"what runs behind the address of {name}: clients probe only the address"
-        elif service.protocol in DATABASE_PROTOCOLS and service.guarantees is None:
+        elif service.protocol in DATABASE_PROTOCOLS and not (service.supports_appends or topology.stack.leader_command):
             yield f"whether writes to {name} survive: its data is neither on its disk nor replicated"
         elif service.protocol == "ready" and topology.provision:
             yield f"whether writes to {name} survive: clients need provision.applications.{name}.login"
         elif topology.stack.leader_command and not service.supports_appends:
-            yield f"whether {name} takes writes and keeps them: it has no records"
+            yield f"whether {name} takes writes and keeps them: clients need its records or a login"
         elif service.protocol == "tcp" and service.client is None:
             yield f"what {name} answers: clients only connect"
 

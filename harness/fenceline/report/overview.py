@@ -192,8 +192,10 @@ class Overview:
             parts.append(
                 f"the highest use of a downtime budget is {cells['Used']} ({cells['Downtime']} of {cells['Budget']})"
             )
-            if highest.verdict is Verdict.PASS and (highest.share or 0.0) > 1:
-                parts[-1] += ", which includes time to which that budget does not apply"
+            is_late = any(run.verdict != Verdict.PASS and "budget" in run.reason for run in highest.latest.runs)
+            if (highest.share or 0.0) > 1 and not is_late:
+                includes = "includes" if highest.verdict is Verdict.PASS else "may include"
+                parts[-1] += f", which {includes} time to which that budget does not apply"
             if any(row.kind is not RunKind.SCENARIO for row in current):
                 parts[-1] += ", not counting chaos and seeded defects"
         return "; ".join(parts) + "."

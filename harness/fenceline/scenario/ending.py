@@ -15,8 +15,10 @@ from typing import Any
 
 from fenceline.cluster.cluster import Cluster
 from fenceline.cluster.waits import try_cleanup
-from fenceline.core.clock import SECOND, Flag, paced
+from fenceline.core.clock import HOST_CLOCK, SECOND, Flag, paced
 from fenceline.core.errors import ClusterError, FencelineError, Timeout
+from fenceline.core.terminal import one_line
+from fenceline.core.wait import Deadline
 from fenceline.faults.admin.cluster_software import configuration_digests
 from fenceline.judge.pending import (
     PendingItem,
@@ -81,6 +83,7 @@ _MAX_WATCH_S = 300.0
 _HEALTH_POLL_INTERVAL_S, _HEALTH_POLL_BACKOFF = 0.4, 0.03
 #: The most seconds between two calls of ``look``, because no event announces what it sees.
 _LOOK_INTERVAL_S = 2.0
+_PROGRESS_INTERVAL_S = 60.0
 
 
 def settle(
@@ -346,6 +349,7 @@ class _Recovery:
     cleaned: list[str] = field(default_factory=list)
     cleanup: Span = Span(0, 0)
     _off_since: dict[str, float] = field(default_factory=dict)
+    _quiet: Deadline = field(default_factory=lambda: Deadline(HOST_CLOCK, _PROGRESS_INTERVAL_S))
 
     def wait(self, within: float) -> None:
         """Wait at most ``within`` seconds until no problem remains."""
@@ -363,6 +367,9 @@ class _Recovery:
         self._switch_on()
         self._reboot()
         self.problems = self.cluster.problems()
+        if self.problems and self._quiet.has_passed:
+            self._quiet = Deadline(HOST_CLOCK, _PROGRESS_INTERVAL_S)
+            self.cluster.progress.notice(f"still waiting for recovery: {one_line(self.problems[0])}")
         failures = [problem for problem in self.problems if isinstance(problem, FailedAction)]
         if (failures or not self.problems) and self._repair_by_hand():
             self.problems, self.cleaned = self.problems or ["a member had to be repaired by hand"], []

@@ -111,6 +111,13 @@ def test_an_expected_violation():
     assert judge(closed(green().mount(16, A), ["x"]).expect_break("recovery").events, topology()).verdict is FAIL
 
 
+@pytest.mark.parametrize(("first_failure_s", "is_healing"), [(20.05, True), (19.95, False)])
+def test_the_first_failed_request_decides_whether_the_healing_caused_an_outage(first_failure_s, is_healing):
+    log = Log(topology()).baseline().ready(0.5).good(0, 19.9, A).add(20, "scenario", None, "healing", faults=[])
+    log.bad(first_failure_s, 24, took=0.001).good(24, 45, A).end(45)
+    assert [outage.healing for outage in judge(log.events, topology()).incidents] == [is_healing]
+
+
 def test_an_outage_during_healing_has_a_budget_but_is_not_a_failover():
     def log(until: float, budget: float = 10.0) -> Log:
         log = Log(topology(budget=budget)).baseline().ready(0.5).good(0, 22, A)

@@ -506,7 +506,7 @@ def _cluster_wide_faults(
         # If the stack uses quorum, that decides whether the lone node may serve. In any other stack it must serve.
         answers = f'Then "{name}" answers within {recovery_s} seconds' + _since(f"node {alone} is switched on")
         then: tuple[str, ...] = (answers,)
-        if "quorum" in capabilities:
+        if "quorum" in capabilities or topology.stack.quorum.without_quorum != "ignore":
             then = (f"When {_ALONE_S} seconds pass", *quorum_check)
         elif not serves_clients(topology.services[name]):
             then = (f"When {_ALONE_S} seconds pass",)

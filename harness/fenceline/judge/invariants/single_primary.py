@@ -62,7 +62,7 @@ def single_primary(history: History) -> CheckResult:
                     )
         if writes:
             notes.append(f"{name}: {len(writes)} writes were acknowledged, by one node at a time")
-    return tally.result("; ".join(notes), otherwise="no database with a single primary acknowledged a write")
+    return tally.result("; ".join(notes), otherwise="no database with guarantees.single_primary acknowledged a write")
 
 
 def _is_acknowledged(operation: RegisterOperation) -> bool:

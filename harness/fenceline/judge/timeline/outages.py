@@ -106,7 +106,7 @@ def _outage(history: History, name: str, down: Downtime) -> Outage:
         phases,
         old_owner,
         new_owner,
-        healing=start_ns >= first_ns(history.events_of("healing")),
+        healing=down.certain.start_ns >= first_ns(history.events_of("healing")),
         time_scale=history.time_scale,
         failed_share=down.failed_share,
     )
