@@ -297,6 +297,9 @@ class FakeAgents:
     def drbd_of(self, node: str, resource: str) -> dict:
         return self.cluster.drbd[node]
 
+    def leaders(self) -> list[str]:
+        return []
+
     def holdings_of(self, node: str) -> list[str]:
         return self.cluster.holdings.get(node, [])
 

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from tests.judge import logs, register_logs
 from tests.judge.invariants.placement_helpers import apart as placement_apart
+from tests.provision.declared import etcd_topology
 
 
 def steady_log() -> logs.Log:
@@ -16,6 +17,13 @@ def unstable_membership() -> logs.Log:
     for number in range(10):
         log.quorum(15 + 2 * number, logs.A, True, *((logs.A,) if number % 2 else (logs.A, logs.B)))
     return log
+
+
+def one_leader() -> logs.Log:
+    log = logs.Log(etcd_topology().model_copy(update={"provision": None}))  # the fake cluster has no disks
+    for node in log.topology.nodes:
+        log.power(0, node, "on", baseline=True)
+    return log.add(1, "guest", "e1", "leader", present=True).ready(2)
 
 
 BROKEN = {
@@ -49,6 +57,10 @@ BROKEN = {
         "placement: .*app and web were both on rs-01",
     ),
     "single primary": (register_logs.two_primaries, "single primary: .*rs-01 and rs-02 both acknowledged"),
+    "single leader": (
+        lambda: one_leader().add(10, "guest", "e2", "leader", present=True).end(40),
+        "single leader: .*e2",
+    ),
     "no stale reads": (register_logs.back_in_time, "no stale reads: .*was 1.990 s stale"),
     "monotonic reads": (register_logs.back_in_time, "monotonic reads: .*went back in time"),
     "linearizability": (register_logs.back_in_time, "linearizability: .*no order explains"),

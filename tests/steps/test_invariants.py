@@ -11,7 +11,7 @@ from fenceline.steps import assertions, failover
 from tests.judge import logs, register_logs
 from tests.judge.invariants.placement_helpers import apart as placement_apart
 from tests.steps.colours import SOON, fault_was, green, interim, invariant_holds, red
-from tests.steps.invariants_helpers import BROKEN, steady_log
+from tests.steps.invariants_helpers import BROKEN, one_leader, steady_log
 
 
 def fault_at(context, ns: int) -> None:
@@ -25,6 +25,8 @@ def doubtful_mount() -> logs.Log:
 
 def passing_log(name: str) -> logs.Log:
     """Return a log in which the invariant ``name`` has something to look at, and holds."""
+    if "leader" in INVARIANTS[name].needs:
+        return one_leader().end(40)
     if "guarantees" in INVARIANTS[name].needs:
         return register_logs.consistent()
     return placement_apart().app(20, logs.B).end(40) if name == "placement" else logs.green().write(5, logs.A)

@@ -15,7 +15,7 @@ from fenceline.core.lock import mark_in_use
 from fenceline.core.places import search_path
 from fenceline.guest.cloud_init import uplink
 from fenceline.guest.common_setup import add_usual_boot
-from fenceline.guest.seed import SeedDisk
+from fenceline.guest.seed import SERVER_UPTIME_S, SeedDisk, await_uptime_command
 from fenceline.machines.image.cloud_image import copy_as_raw
 from fenceline.machines.image.guest_image import GuestImage
 from fenceline.model.addressing import harness_address
@@ -154,6 +154,7 @@ def seed_stock_boot(topology: Topology, node: str, seed: SeedDisk, result: Provi
         # A server has a watchdog. On UML the first one is UML's own, which resets nothing, and the last is softdog.
         seed.setup.append("modprobe softdog; for w in /dev/watchdog[0-9]*; do ln -sfn $w /dev/watchdog; done")
         seed.setup += [_HUGE_PAGES_ARE_OFF, _RESERVE_MEMORY]
+        seed.late.append(await_uptime_command(SERVER_UPTIME_S))
         add_usual_boot(seed, units)
     if node in topology.cluster_nodes:
         for path, disk in topology.provision.devices.items():

@@ -13,8 +13,10 @@ from __future__ import annotations
 
 from collections.abc import Callable
 from dataclasses import dataclass
+from functools import wraps
 
 from fenceline.core.registry import Registry
+from fenceline.judge.check_results import Tally
 from fenceline.judge.timeline.history import History
 from fenceline.model.evidence import Evidence
 from fenceline.model.verdict import CheckResult, Harm
@@ -88,8 +90,16 @@ def invariant(
     """
 
     def register(check: Check) -> Check:
+        @wraps(check)
+        def if_it_applies(history: History) -> CheckResult:
+            if needs_known_stack and not history.topology.stack.is_known:
+                return Tally(name).result("", otherwise="Fenceline does not know how a declared stack decides")
+            return check(history)
+
         options = safety, step_text, needs, needs_status, needs_healing, may_be_vacuous, evidence, applies_widely
-        INVARIANTS.register(name, Invariant(name, check, order, violated_when, *options, harm, needs_known_stack))
+        INVARIANTS.register(
+            name, Invariant(name, if_it_applies, order, violated_when, *options, harm, needs_known_stack)
+        )
         return check
 
     return register

@@ -70,8 +70,6 @@ def judge_history(history: History) -> Judgement:
 
 def _isolated(name: str, check: Check, history: History) -> CheckResult:
     """Run one check. If it raises an exception, only its own result is lost."""
-    if name in INVARIANTS and INVARIANTS[name].needs_known_stack and not history.topology.stack.is_known:
-        return Tally(name).result("", otherwise="Fenceline does not know how a declared stack decides")
     try:
         return check(history)
     except Exception as error:  # noqa: BLE001 - a plug-in's check may raise anything

@@ -5,7 +5,7 @@ The watchdog resets a node that can neither read the disks nor see its cluster.
 
 from __future__ import annotations
 
-from fenceline.guest.seed import SeedDisk, link_command
+from fenceline.guest.seed import SERVER_UPTIME_S, SeedDisk, await_uptime_command, link_command
 from fenceline.model.storage import scsi_storage_kind
 from fenceline.model.topology import Topology
 
@@ -63,6 +63,8 @@ def seed_member(topology: Topology, node: str, seed: SeedDisk, first_boot_flag: 
         if sbd.luns:
             polls = str(round(10 * (30 + sbd.delay_start)))
             seed.late.append(_START_SCRIPT.replace("POLLS", polls).replace("FIRST_BOOT", first_boot_flag))
+        elif topology.stack.runs_own_configuration:  # its dc-deadtime may be longer than the watchdog's timeout
+            seed.late.append(await_uptime_command(SERVER_UPTIME_S))
         seed.late.append(seed.enable("corosync"))
 
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from pathlib import Path
 
-from fenceline.guest.seed import SeedDisk
+from fenceline.guest.seed import SeedDisk, await_uptime_command
 from fenceline.model.addressing import address
 from fenceline.model.topology import Topology
 from fenceline.storage.device_mapper import find_disk
@@ -64,7 +64,7 @@ def make_disks(topology: Topology, folder: Path) -> tuple[Path, ...]:
 
 #: nfsd treats a client that connects in the first second after boot as expired, because its cl_time is 0
 #: (renew_client_locked in fs/nfsd/nfs4state.c). The client then creates sessions until memory runs out.
-_AWAIT_FIRST_SECOND = 'until read -r up _ </proc/uptime && [ "${up%%.*}" -ge 1 ]; do sleep 0.1; done'
+_AWAIT_FIRST_SECOND = await_uptime_command(1)
 
 
 def seed_server(topology: Topology, seed: SeedDisk) -> None:
