@@ -39,7 +39,9 @@ def project(tmp_path, monkeypatch):
 
 
 def run(*command: str) -> str:
-    return subprocess.run(command, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, timeout=7200).stdout
+    output = subprocess.run(command, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, timeout=7200).stdout
+    print(output)
+    return output
 
 
 def copy(source: Path, name: str, **changes: object) -> None:
