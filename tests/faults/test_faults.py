@@ -252,7 +252,12 @@ def test_wrong_loss_rate_is_unconfirmed(cluster, nft, percent, seen, dropped):
         make_fault("packet-drop", network="heartbeat", percent=percent).confirm(cluster, 0)
 
 
-@pytest.mark.parametrize(("percent", "seen", "dropped"), [(10, 59, 6), (1, 400, 4), (50, 0, 0)])
+def test_a_total_loss_needs_few_packets_because_the_senders_give_up(cluster, nft):
+    nft["counters"] = (5, 5)
+    assert make_fault("packet-drop", network="heartbeat", percent=100).confirm(cluster, 0)["percent"] == 100
+
+
+@pytest.mark.parametrize(("percent", "seen", "dropped"), [(10, 59, 6), (1, 400, 4), (50, 0, 0), (100, 4, 4)])
 def test_too_few_packets_are_unconfirmed(cluster, nft, percent, seen, dropped):
     nft["counters"] = (seen, dropped)
     with pytest.raises(FaultError, match=f"only {seen} packets on heartbeat in 20 s"):

@@ -97,7 +97,7 @@ class DroppedPackets(SwitchRules):
     @property
     def _min_packets(self) -> int:
         """The number of packets needed to measure the loss rate and distinguish it from zero."""
-        if self.packets.protocol and self.percent == 100:
+        if self.percent == 100:
             return 5  # senders soon give up if all their packets are dropped
         return max(_MIN_PACKETS, min_sample_size(self.percent))
 
