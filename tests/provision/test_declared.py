@@ -2,13 +2,22 @@
 
 from __future__ import annotations
 
+import io
+from functools import partial
+from itertools import count
+from types import SimpleNamespace
+
 import pytest
 import yaml
 
+from fenceline.cli.commands.provision import _ask_to_continue
 from fenceline.config.adopt.acceptance_feature import feature_text
 from fenceline.config.source.failover_budget import Budget
-from fenceline.model.load import TopologyError
+from fenceline.model.load import TopologyError, load_blank_topology
 from fenceline.model.probes import unprobed_services
+from fenceline.observe.appends import AppendRecorder
+from fenceline.observe.declared_records import leader_address, serving_node
+from fenceline.observe.log import EventLog
 from fenceline.observe.scram import final_message
 from fenceline.observe.targets import all_targets
 from fenceline.scenario.roles import assign_roles
@@ -61,6 +70,28 @@ def test_a_login_makes_the_writes_tested(tmp_path):
 
     assert not_tested(login={"user": "app"}) == []
     assert not_tested() == ["whether store takes writes and keeps them: clients need its records or a login"]
+
+
+def test_records_are_read_at_the_leader_and_credited_to_the_replica_that_took_them():
+    topology, agents = etcd_topology(), SimpleNamespace(leaders=lambda: ["e2"])
+    nodes = SimpleNamespace(topology=topology, agents=agents, is_running=lambda node: True)
+    ((target,),) = all_targets(topology).values()
+    appends = AppendRecorder(target, count(1), EventLog(), set(), leader_address=partial(leader_address, nodes))
+    assert (appends.endpoint[0], appends.endpoint_to_read()[0]) == ("192.168.50.11", "192.168.50.12")
+    assert [serving_node(nodes, is_relayed, "192.168.50.11") for is_relayed in (False, True)] == ["e1", "e2"]
+
+
+def test_a_topology_that_gains_hosts_during_the_pause_needs_trust(tmp_path, monkeypatch, capsys):
+    raw = yaml.safe_load((EXAMPLE / "topologies/store.yaml").read_text()) | {"provision": {"script": "store.yaml"}}
+    (path := tmp_path / "sent/store.yaml").parent.mkdir()
+    path.write_text(yaml.safe_dump(raw))
+    (tmp_path / "project").mkdir()
+    monkeypatch.chdir(tmp_path / "project")
+    blank = load_blank_topology(str(path), ())
+    path.write_text(yaml.safe_dump(raw | {"provision": {"script": "store.yaml", "hosts": ["a.example.test"]}}))
+    monkeypatch.setattr("sys.stdin", io.StringIO("\n"))
+    assert _ask_to_continue(blank, str(path), "it failed", "ssh_config") is None
+    assert "--allow-executable" in capsys.readouterr().err
 
 
 def test_scram_gives_the_proof_of_rfc_7677():

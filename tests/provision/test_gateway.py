@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import contextlib
 import socket
+import struct
 import subprocess
 from concurrent.futures import ThreadPoolExecutor
 
@@ -12,7 +13,7 @@ from scapy.layers.dns import DNS, DNSQR
 
 from fenceline.host.namespace import create_anonymous_namespace, entered_namespace
 from fenceline.provision import gateway as gateway_module
-from fenceline.provision.gateway import ADDRESSES, Gateway
+from fenceline.provision.gateway import ADDRESSES, Gateway, _connect_streams
 from tests.clocks import WAIT_TIMEOUT_S
 from tests.fabrics import skip_unless
 
@@ -116,3 +117,21 @@ def test_a_refusal_gives_the_line_to_add(gateway):
     (hint,) = gateway.hints("failed to download https://pypi.example.test/simple")
     assert hint.endswith(f"hosts: {[*HOSTS, 'pypi.example.test']}")
     assert not gateway.hints("a syntax error")
+
+
+def test_a_port_on_which_nothing_listens_gets_its_line_too(gateway):
+    resolve("repo.example.test")
+    (hint,) = gateway.hints("curl: (7) Failed to connect to repo.example.test port 8443")
+    assert hint.endswith(f"hosts: {[*HOSTS, 'repo.example.test:8443']}")
+
+
+def test_a_download_that_the_server_resets_does_not_look_complete():
+    with socket.create_server(("127.0.0.1", 0)) as listener:
+        guest, server = (socket.create_connection(listener.getsockname(), WAIT_TIMEOUT_S) for _ in range(2))
+        ends = [listener.accept()[0] for _ in range(2)]
+    server.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, struct.pack("ii", 1, 0))
+    server.close()
+    with ends[0], ends[1]:
+        _connect_streams(*ends)
+    with guest, pytest.raises(ConnectionResetError):
+        guest.recv(1)

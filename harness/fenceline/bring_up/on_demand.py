@@ -47,14 +47,8 @@ def provisioned(load: Callable[[], Topology], progress: LineWriter) -> Topology:
     return topology
 
 
-def run_provision(blank: Topology, progress: LineWriter, force: bool = False, ask: Ask | None = None) -> None:
-    """Provision the machines of ``blank``. With ``force``, replace a cached result. ``ask`` gets each failure.
-
-    That takes another process, which runs in real time and, for an ordinary user, in its own user namespace.
-
-    Raises:
-        ProvisionError: If the playbook is not trusted, or provisioning fails. Nothing is cached then.
-    """
+def trusted_key(blank: Topology) -> str:
+    """Return the key of the disks of ``blank``. Raise ProvisionError if its ``provision`` is not trusted."""
     assert blank.provision is not None
     key = blank.provision.key
     if key is None:
@@ -63,6 +57,18 @@ def run_provision(blank: Topology, progress: LineWriter, force: bool = False, as
             f"topology {blank.name} is not in your project: read it and {blank.provision.program}, and if you trust "
             f"them, give {ALLOW_EXECUTABLE.usage}"
         )
+    return key
+
+
+def run_provision(blank: Topology, progress: LineWriter, force: bool = False, ask: Ask | None = None) -> None:
+    """Provision the machines of ``blank``. With ``force``, replace a cached result. ``ask`` gets each failure.
+
+    That takes another process, which runs in real time and, for an ordinary user, in its own user namespace.
+
+    Raises:
+        ProvisionError: If the playbook is not trusted, or provisioning fails. Nothing is cached then.
+    """
+    key = trusted_key(blank)
     if key in _failures:
         raise ProvisionError(_failures[key])
     if rootless.has_no_network():

@@ -589,13 +589,14 @@ def watch_leader(command, report):
     import subprocess  # slow to import
 
     limited = ["timeout", "--signal=KILL", str(LEADER_TIMEOUT_S), "sh", "-c", command]
-    leads, previous_start = None, time.monotonic()
+    previous, previous_start = None, time.monotonic()
     while True:
         start = time.monotonic()
         present = subprocess.call(limited, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL) == 0
-        if present != leads:
-            report({"present": present, "late_s": round(time.monotonic() - previous_start, 3)})
-        leads, previous_start = present, start
+        state = {"present": present, "timed_out": not present and time.monotonic() - start >= LEADER_TIMEOUT_S}
+        if state != previous:
+            report(dict(state, late_s=round(time.monotonic() - previous_start, 3)))
+        previous, previous_start = state, start
         time.sleep(LEADER_POLL_S)
 
 

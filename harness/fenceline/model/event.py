@@ -430,9 +430,10 @@ class Listen(NodeEvent):
 
 @event_type("leader", source="guest")
 class Leader(NodeEvent):
-    """The stack's command began or ceased to say that the node leads."""
+    """The stack's command began or ceased to say that the node leads. If it ``timed_out``, it said nothing."""
 
     present: bool
+    timed_out: bool = False
 
 
 @event_type("quorum", source="guest")

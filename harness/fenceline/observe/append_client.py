@@ -20,7 +20,7 @@ from fenceline.model.topology import Topology
 from fenceline.observe.appends import AppendRecorder
 from fenceline.observe.database_client import Database, DatabaseWriter
 from fenceline.observe.database_sessions import SESSIONS
-from fenceline.observe.declared_records import DeclaredWriter, Nodes, serving_node
+from fenceline.observe.declared_records import DeclaredWriter, Nodes, leader_address, serving_node
 from fenceline.observe.http_writer import HttpWriter
 from fenceline.observe.log import EventLog
 from fenceline.observe.loop import ObserverLoop
@@ -74,9 +74,12 @@ class AppendClient:
             numbers = self._numbers[name] = itertools.count(first_record)
             self._writers[name] = {}
             for target in targets:
+                appends = AppendRecorder(target, numbers, log, self._nodes)
                 # Fenceline's own applications and databases name their node in each reply.
-                owner = partial(serving_node, cluster) if cluster and (service.records or topology.provision) else None
-                appends = AppendRecorder(target, numbers, log, self._nodes, owner or (lambda host: None))
+                if cluster and (service.records or topology.provision):
+                    is_relayed = bool(service.records or getattr(service.daemon, "client_port", None))
+                    locators = partial(serving_node, cluster, is_relayed), partial(leader_address, cluster)
+                    appends = AppendRecorder(target, numbers, log, self._nodes, *locators)
                 if service.records is not None:
                     assert cluster is not None
                     self._writers[name][target] = DeclaredWriter(target, appends, cluster, fabric, log, loop)

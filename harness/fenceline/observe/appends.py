@@ -17,7 +17,8 @@ class AppendRecorder:
     """Numbers and records the appends to ``target``. All targets of a service share the iterator ``numbers``.
 
     An event names the node that answered (``from``) only if it is one of ``nodes``. If an acknowledgement names
-    no such node, ``owner`` may return the one that serves at an address.
+    no such node, ``owner`` may return the one that serves at an address. ``leader_address`` returns the address
+    of the one member that leads, or None.
 
     Attributes:
         endpoint: (address, port) for the next append. After a failure it is the target's next address.
@@ -30,14 +31,21 @@ class AppendRecorder:
         log: EventLog,
         nodes: Set[str],
         owner: Callable[[str], str | None] = lambda address: None,
+        leader_address: Callable[[], str | None] = lambda: None,
     ) -> None:
+        self._leader_address = leader_address
         self._target, self._numbers, self._log, self._nodes = target, numbers, log, nodes
         self._endpoints = itertools.cycle((address, target.port) for address in target.addresses)
         self.endpoint, self._is_served = next(self._endpoints), True
         self._owner, self._owner_when_sent = owner, owner(target.address)
 
     def endpoint_to_read(self) -> tuple[str, int]:
-        """Return where the records are to be read. Raise OSError if that may be a replica which lacks some."""
+        """Return where the records are to be read. Raise OSError if that may be a replica which lacks some.
+
+        That is the leader, if the clients know its address: a record that only a replica has will be lost.
+        """
+        if (leader := self._leader_address()) in self._target.addresses:
+            return str(leader), self._target.port
         if not self._is_served and self._target.alternatives:
             raise OSError("no endpoint takes writes")
         return self.endpoint

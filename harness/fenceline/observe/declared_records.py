@@ -58,10 +58,21 @@ def machine_at(nodes: Nodes, host: str) -> str | None:
     return next(own, None) or vip_owner(nodes, host)
 
 
-def serving_node(nodes: Nodes, host: str) -> str | None:
-    """Return the node that takes the writes which are sent to ``host``: the machine there, or else the leader."""
-    machine, leaders = machine_at(nodes, host), list(filter(nodes.is_running, nodes.agents.leaders()))
-    return machine if machine in leaders or not nodes.topology.stack.leader_command else next(iter(leaders), None)
+def serving_node(nodes: Nodes, is_relayed: bool, host: str) -> str | None:
+    """Return the node that takes the writes which are sent to ``host``. If they may be relayed, that is the leader."""
+    machine, leaders = machine_at(nodes, host), _leaders(nodes)
+    is_relayed = is_relayed and bool(nodes.topology.stack.leader_command) and machine not in leaders
+    return next(iter(leaders), None) if is_relayed else machine
+
+
+def leader_address(nodes: Nodes) -> str | None:
+    """Return the leader's address in the service network, if exactly one running member leads."""
+    topology, leaders = nodes.topology, _leaders(nodes)
+    return str(address(topology, leaders[0], topology.networks_with("service")[0])) if len(leaders) == 1 else None
+
+
+def _leaders(nodes: Nodes) -> list[str]:
+    return list(filter(nodes.is_running, nodes.agents.leaders()))
 
 
 def find_records(listing: str) -> list[list[Any]]:
@@ -104,33 +115,32 @@ class DeclaredWriter:
         """
         endpoint = self._appends.endpoint_to_read()
         if self._read.http:
-            request = self._http_request(self._read, "GET")
+            request = self._http_request(self._read, "GET", host=endpoint[0])
             node, listing = fetch(self._make_socket, endpoint, request, within * self._clock.time_scale)
         else:
-            node, listing = self._run(self._filled(self._read.command), within)
+            node, listing = self._run(self._filled(self._read.command, host=endpoint[0]), endpoint, within)
         return node, find_records(listing)
 
-    def _filled(self, text: str | None, number: int = 0) -> str:
-        values = {"record": f"record{number:08d}", "address": self._appends.endpoint[0]}
+    def _filled(self, text: str | None, number: int = 0, host: str = "") -> str:
+        values = {"record": f"record{number:08d}", "address": host or self._appends.endpoint[0]}
         return fill_markers(text or "", self._placeholders | values)
 
-    def _http_request(self, request: RecordRequest, default_method: str, number: int = 0) -> bytes:
-        method, _, path = self._filled(request.http, number).rpartition(" ")
-        body = self._filled(request.body, number).encode()
-        declared = {name.title(): self._filled(value, number) for name, value in request.headers.items()}
+    def _http_request(self, request: RecordRequest, default_method: str, number: int = 0, host: str = "") -> bytes:
+        method, _, path = self._filled(request.http, number, host).rpartition(" ")
+        body = self._filled(request.body, number, host).encode()
+        declared = {name.title(): self._filled(value, number, host) for name, value in request.headers.items()}
         headers = {"Host": self._target.service, "User-Agent": "fenceline", **declared, "Content-Length": len(body)}
         lines = [f"{method or default_method} {path} HTTP/1.0", *(f"{name}: {text}" for name, text in headers.items())]
         return "\r\n".join([*lines, "", ""]).encode() + body
 
-    def _run(self, command: str, within: float) -> tuple[str, str]:
-        """Run ``command`` on the machine at the current endpoint. Return that and the output, or raise OSError."""
-        host = self._appends.endpoint[0]
-        if (node := machine_at(self._nodes, host)) is None:
-            raise OSError(f"no node has {host}")
+    def _run(self, command: str, endpoint: tuple[str, int], within: float) -> tuple[str, str]:
+        """Run ``command`` on the machine at ``endpoint``. Return that and the output, or raise OSError."""
+        if (node := machine_at(self._nodes, endpoint[0])) is None:
+            raise OSError(f"no node has {endpoint[0]}")
         if self._target.alternatives:  # the command would succeed on a machine that no client can reach
             with self._make_socket() as sock:
                 sock.settimeout(_CONNECT_TIMEOUT_S * self._clock.time_scale)
-                sock.connect(self._appends.endpoint)
+                sock.connect(endpoint)
         # Without a limit in the guest, the commands of a stalled application would pile up there.
         limited = f"timeout --signal=KILL {within:g} sh -c {shlex.quote(command)}"
         try:
@@ -147,7 +157,7 @@ class DeclaredWriter:
     def _write_by_command(self, stopping: Flag) -> None:
         number, sent_ns, node, error = self._appends.next_number(), self._clock.now_ns(), None, None
         try:
-            machine, _ = self._run(self._filled(self._write.command, number), APPEND_TIMEOUT_S)
+            machine, _ = self._run(self._filled(self._write.command, number), self._appends.endpoint, APPEND_TIMEOUT_S)
             node = None if self._nodes.topology.stack.leader_command else machine
         except Exception as caught:  # any error becomes the result of this append
             error = str(caught)

@@ -10,7 +10,9 @@ import base64
 import contextlib
 import http.client
 import re
+import selectors
 import socket
+import struct
 import threading
 import urllib.request
 from collections.abc import Callable, Collection
@@ -131,9 +133,7 @@ class Gateway:
                 self.unreachable[f"{name}:{port}"] = str(getattr(error, "strerror", None) or error)
                 return
             with server:
-                upload = _in_thread(_copy, guest, server)
-                _copy(server, guest)
-                upload.join(_IDLE_TIMEOUT_S)
+                _connect_streams(guest, server)
         finally:
             guest.close()
             self._slots.release()
@@ -144,6 +144,10 @@ class Gateway:
         names = [name for name in self.refused if "." in name and not name.endswith(".arpa")]
         missing = [name for name in names if name.partition(":")[0] in output]
         missing = missing or (names if _LOOKUP_ERROR.search(output) else [])
+        for name in self._names:  # nothing listens on a port that no host has, so only the output shows it
+            ports = re.findall(rf"{re.escape(name)}(?::| port )(\d{{1,5}})\b", output)
+            missing += [f"{name}:{port}" for port in ports if int(port) not in self._allowed_ports(name)]
+        missing = list(dict.fromkeys(missing))
         hints = [f"This host cannot reach {host}: {reason}" for host, reason in self.unreachable.items()]
         if missing:
             hints.append(
@@ -157,10 +161,8 @@ def _ports(host: str) -> tuple[int, ...]:
     return (int(port),) if (port := host.partition(":")[2]) else _DEFAULT_PORTS
 
 
-def _in_thread(work: Callable[..., None], *arguments: object) -> threading.Thread:
-    thread = threading.Thread(target=work, args=arguments, daemon=True)
-    thread.start()
-    return thread
+def _in_thread(work: Callable[..., None], *arguments: object) -> None:
+    threading.Thread(target=work, args=arguments, daemon=True).start()
 
 
 def _connect(name: str, port: int) -> socket.socket:
@@ -176,10 +178,20 @@ def _connect(name: str, port: int) -> socket.socket:
     return tunnel.sock
 
 
-def _copy(source: socket.socket, target: socket.socket) -> None:
-    source.settimeout(_IDLE_TIMEOUT_S)
-    with contextlib.suppress(OSError):
-        while chunk := source.recv(65536):
-            target.sendall(chunk)
-    with contextlib.suppress(OSError):
-        target.shutdown(socket.SHUT_WR)
+def _connect_streams(guest: socket.socket, server: socket.socket) -> None:
+    """Copy in both directions. An error resets both connections, so that no truncated download looks complete."""
+    with selectors.DefaultSelector() as selector:
+        for source, target in ((guest, server), (server, guest)):
+            source.settimeout(_IDLE_TIMEOUT_S)
+            selector.register(source, selectors.EVENT_READ, (source, target))
+        with contextlib.suppress(OSError):
+            while selector.get_map() and (ready := selector.select(_IDLE_TIMEOUT_S)):
+                for source, target in (key.data for key, _ in ready):
+                    if chunk := source.recv(65536):
+                        target.sendall(chunk)
+                    else:
+                        target.shutdown(socket.SHUT_WR)
+                        selector.unregister(source)
+        if selector.get_map():
+            for each in (guest, server):
+                each.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, struct.pack("ii", 1, 0))

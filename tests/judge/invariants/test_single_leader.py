@@ -4,6 +4,9 @@ from __future__ import annotations
 
 import pytest
 
+from fenceline.core.clock import SECOND
+from fenceline.judge import History
+from fenceline.judge.pending import pending_items
 from fenceline.model.verdict import Verdict
 from tests.judge.logs import Log, green
 from tests.provision.declared import etcd_topology
@@ -39,6 +42,21 @@ def started():
 def test_a_former_leader_must_step_down(case, build, verdict):
     result = build(leads(started(), 1, "e1")).end(60).check("single leader")
     assert result.verdict is verdict, result.reason
+
+
+def test_the_run_waits_until_a_former_leader_had_to_step_down():
+    log = leads(leads(started(), 1, "e1"), 10, "e2").ticks(10, 12, "e1")
+    (item,) = pending_items(History(log.events, log.topology), 12 * SECOND)
+    assert item.description == "the former leader e1 to step down" and item.due_ns > 15 * SECOND
+    assert not pending_items(History(leads(log, 12, "e1", False).events, log.topology), 12 * SECOND)
+
+
+@pytest.mark.parametrize(("is_frozen", "verdict"), [(False, Verdict.UNKNOWN), (True, Verdict.PASS)])
+def test_a_command_that_times_out_says_nothing_unless_the_process_is_frozen(is_frozen, verdict):
+    log = leads(started(), 1, "e1").add(9, "guest", "e1", "leader", 3.5, present=False, timed_out=True)
+    if is_frozen:
+        log.fault(6, "service-hang", "e1", node="e1", service="store")
+    assert leads(log, 10, "e2").end(60).check("single leader").verdict is verdict
 
 
 def test_a_command_that_never_succeeds_proves_nothing():

@@ -61,6 +61,7 @@ def provision(args: argparse.Namespace) -> int:
 
 def _ask_to_continue(blank: Topology, name: str, message: str, ssh_config: str) -> Topology | None:
     """Open shells until the user goes on, and return the topology ``name`` as it is then. None if they give up."""
+    from fenceline.bring_up.on_demand import ProvisionError, trusted_key
     from fenceline.model.load import TopologyError, load_blank_topology
 
     log_progress(
@@ -77,8 +78,8 @@ def _ask_to_continue(blank: Topology, name: str, message: str, ssh_config: str) 
             subprocess.run(["ssh", "-F", ssh_config, line.strip()], check=False)
         elif not line.strip():
             try:
-                changed = load_blank_topology(name, current_project().topologies)
-            except TopologyError as error:
+                trusted_key(changed := load_blank_topology(name, current_project().topologies))
+            except (TopologyError, ProvisionError) as error:
                 log_progress(str(error))
                 continue
             if all(getattr(changed, key) == getattr(blank, key) for key in _MACHINE_FIELDS):

@@ -2,12 +2,21 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterator
+
+from fenceline.core.clock import SECOND
 from fenceline.judge.check_results import Tally
 from fenceline.judge.registry import invariant
-from fenceline.judge.timeline.history import History
-from fenceline.judge.timeline.intervals import overlaps, to_ns
+from fenceline.judge.timeline.causes import COMMAND
+from fenceline.judge.timeline.fault_records import FaultRecord, faults_during
+from fenceline.judge.timeline.history import History, times_of
+from fenceline.judge.timeline.intervals import FOREVER, IntervalSet, Span, overlaps, to_ns
 from fenceline.judge.timeline.resources import LEADER, service_of
+from fenceline.model.event import Leader
 from fenceline.model.verdict import CheckResult, Harm, Verdict
+
+#: The time within which an agent reports the result of the command.
+_REPORT_NS = SECOND
 
 
 @invariant(
@@ -46,4 +55,39 @@ def single_leader(history: History) -> CheckResult:
                 service=service_of(history.topology, LEADER),
                 nodes=(earlier.node, later.node),
             )
+    for node, other, span in _unanswered_rivals(history):
+        if span.length_ns > allowed_ns:
+            reason = f"stack.leader timed out on the former leader {node} while {other} led, {history.from_to(span)}"
+            tally.add(Verdict.UNKNOWN, span, f"{reason}: use a command that asks only the local process")
     return tally.result(f"two members led for at most {longest_s:.1f} s" if longest_s else "one member led at a time")
+
+
+def undecided_rivals(history: History) -> Iterator[tuple[str, int]]:
+    """Yield (a former leader that may still lead beside another, the time at which the invariant is decided)."""
+    if not history.topology.stack.leader_command:
+        return
+    allowed_ns = to_ns(history.topology.stack.member_timeout_s)
+    for _, _, earlier, later in overlaps(history.while_running(history.held(LEADER))):
+        if (both := earlier.certain & later.certain).end_ns >= history.log_end_ns:
+            yield earlier.node, both.start_ns + allowed_ns + _REPORT_NS
+    for node, _, span in _unanswered_rivals(history):
+        if span.end_ns >= history.log_end_ns:
+            yield node, span.start_ns + allowed_ns + _REPORT_NS
+
+
+def _unanswered_rivals(history: History) -> Iterator[tuple[str, str, Span]]:
+    """Yield (node, leader, span) where the command timed out on a former leader, which no fault had stalled."""
+    for node in history.topology.cluster_nodes:
+        reports = history.of(Leader, node)
+        for before, report, after in zip(reports, reports[1:], [*reports[2:], None], strict=False):
+            silence = Span(report.t_ns, after.t_ns if after else FOREVER)
+            faults = faults_during(history, Span(report.t_ns - report.late_ns, report.t_ns))
+            is_stalled = any(node in each.begin.targets and _may_stall(each) for each in faults)
+            if before.present and report.timed_out and not is_stalled:
+                silences = IntervalSet([silence]) - times_of(history.off(node))
+                for held in history.while_running(history.held(LEADER)):
+                    yield from ((node, held.node, history.logged(span)) for span in silences & times_of([held]))
+
+
+def _may_stall(record: FaultRecord) -> bool:
+    return not record.impact.dead_links and record.begin.fault != COMMAND
