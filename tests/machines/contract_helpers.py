@@ -60,7 +60,7 @@ def libvirt_rig(tmp_path_factory):
     (folder / "rootfs.ext4").write_bytes(bytes(2**20))
     (folder / "vmlinuz").write_bytes(QEMU_KERNEL)
     image = SimpleNamespace(
-        rootfs=folder / "rootfs.ext4", qemu_kernel=folder / "vmlinuz", qemu_initrd=None, boots_itself=False
+        rootfs=folder / "rootfs.ext4", qemu_kernel=folder / "vmlinuz", qemu_initrd=None, boots_itself=False, facts={}
     )
     shared = SimpleNamespace(listen=None, folder=folder)
     patch = pytest.MonkeyPatch()
