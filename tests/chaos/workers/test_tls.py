@@ -62,7 +62,7 @@ def test_keys_are_private_and_never_overwritten(certificates, capsys):
 def test_an_unprotected_address_is_refused_before_any_connection(address, capsys, monkeypatch):
     monkeypatch.setattr(socket, "getaddrinfo", lambda *_, **__: pytest.fail("it tried to connect"))
     for command in ("scheduler", "worker"):
-        assert main([command, address]) == 2 and "tls://" in capsys.readouterr().err
+        assert main(["fleet", command, address]) == 2 and "tls://" in capsys.readouterr().err
     with pytest.raises(FleetSecurityError):
         fleet.Fleet(address, {})
 
