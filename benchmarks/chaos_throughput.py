@@ -71,7 +71,7 @@ def command_for(work: str, checkout: Path) -> tuple[list[str], dict]:
         return ["-m", "pytest", str(checkout / SCENARIO[0]), *SCENARIO[1:], *options], {}
     if work == "sweep":
         second_fault = "--fault", "reset", "node=rs-02", "--max-runs=20"
-        return [*fenceline, "sweep", "input.yaml", *second_fault, "-o", "out"], _BASE | {
+        return [*fenceline, "chaos", "sweep", "input.yaml", *second_fault, "-o", "out"], _BASE | {
             "length": 10,
             "actions": [_CUT],
         }
