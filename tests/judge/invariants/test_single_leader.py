@@ -7,6 +7,7 @@ import pytest
 from fenceline.core.clock import SECOND
 from fenceline.judge import History
 from fenceline.judge.pending import pending_items
+from fenceline.model.load import load_topology
 from fenceline.model.verdict import Verdict
 from tests.judge.logs import Log, green
 from tests.provision.declared import etcd_topology
@@ -68,3 +69,12 @@ def test_a_command_that_never_succeeds_proves_nothing():
 )
 def test_a_check_that_does_not_fit_the_stack_is_not_applicable(log, check):
     assert log.check(check).verdict is Verdict.NOT_APPLICABLE
+
+
+@pytest.mark.parametrize(("quorum_s", "verdict"), [(9.9, Verdict.PASS), (11, Verdict.PASS), (14, Verdict.FAIL)])
+def test_a_member_is_elected_only_with_quorum_as_far_as_polling_shows(quorum_s, verdict):
+    patroni = load_topology("pgsql-patroni")
+    log = Log(patroni.model_copy(update={"stack": patroni.stack.model_copy(update={"provisioned": True})}))
+    log.power(0, "db-01", "on", baseline=True).ready(1).quorum(3, "db-01", False, late=2)
+    leads(log, 10, "db-01").quorum(quorum_s, "db-01", True, "db-01", "db-02", late=2)
+    assert log.end(60).check("no service without quorum").verdict is verdict

@@ -119,6 +119,8 @@ def _start_began_before(history: History, inquorate: Interval, held: Interval) -
 
 def _judge_start(history: History, tally: Tally, inquorate: Interval, held: Interval) -> None:
     regained, at = is_after(inquorate.end, held.start), history.at
+    if regained is None and held.key == LEADER:
+        return  # an election follows the quorum at once, and both are polled
     reason = f"{held.node} {describe_start(held.key)} at {at(held.span.start_ns)}, though it had no quorum since "
     reason += at(inquorate.span.start_ns)
     if regained is None:
