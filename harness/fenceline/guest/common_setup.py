@@ -105,7 +105,7 @@ def add_usual_boot(seed: SeedDisk, units: Sequence[str] = ()) -> None:
         # lacks nofail, and goes on without the others.
         "mount -a -t nonfs,nfs4,cifs,ceph,glusterfs,gfs2,ocfs2 -O no_netdev,nonofail,nox-systemd.automount || "
         "{ echo 'an entry of /etc/fstab has failed, which stops the boot; correct it or add nofail'; exit 1; }",
-        "mount -a",
+        "mount -a; ! grep -qsw swap /etc/fstab || swapon -a",
         # There is no generator for /etc/rc.local either. Its unit does nothing without that file.
         shlex.join(["systemctl", "start", "--no-block", "multi-user.target", "rc-local.service", *units]),
     ]
