@@ -47,7 +47,7 @@ def run_on(host: str, module: str, arguments: str, folder: Path) -> subprocess.C
 
 @pytest.mark.parametrize(("host", "problem"), HOSTS)
 @pytest.mark.parametrize(
-    "command", ["doctor", "image build", "kernel build", "up web-iscsi", "replay latest --until 1s"]
+    "command", ["doctor", "image build", "kernel build", "cluster up web-iscsi", "runs replay latest --until 1s"]
 )
 def test_a_command_that_needs_machines_says_only_what_is_unsupported(host, problem, command, tmp_path):
     done = run_on(host, "fenceline.cli", command, tmp_path)

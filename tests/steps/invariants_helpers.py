@@ -20,10 +20,8 @@ def unstable_membership() -> logs.Log:
 
 
 def one_leader() -> logs.Log:
-    log = logs.Log(etcd_topology().model_copy(update={"provision": None}))  # the fake cluster has no disks
-    for node in log.topology.nodes:
-        log.power(0, node, "on", baseline=True)
-    return log.add(1, "guest", "e1", "leader", present=True).ready(2)
+    log = logs.Log(logs.topology().model_copy(update={"stack": etcd_topology().stack})).baseline()
+    return log.add(1, "guest", logs.A, "leader", present=True).ready(2)
 
 
 BROKEN = {
@@ -58,8 +56,8 @@ BROKEN = {
     ),
     "single primary": (register_logs.two_primaries, "single primary: .*rs-01 and rs-02 both acknowledged"),
     "single leader": (
-        lambda: one_leader().add(10, "guest", "e2", "leader", present=True).end(40),
-        "single leader: .*e2",
+        lambda: one_leader().add(10, "guest", logs.B, "leader", present=True).end(40),
+        "single leader: .*rs-02",
     ),
     "no stale reads": (register_logs.back_in_time, "no stale reads: .*was 1.990 s stale"),
     "monotonic reads": (register_logs.back_in_time, "monotonic reads: .*went back in time"),
