@@ -23,6 +23,14 @@ ip link set lo up; mount -t sysfs none /sys; mount --bind hosts /etc/hosts
 python3 -m http.server --bind 127.0.0.1 --directory repository 80 >/dev/null 2>&1 & trap "kill $!" EXIT
 "$@"
 """
+#: Raises the kernel's reserve above the free memory while packets arrive.
+SHORT_OF_MEMORY = """\
+#!/bin/sh -e
+ssh e2 'dd if=/dev/zero of=/var/tmp/cache bs=1M count=1100 conv=fsync'
+timeout 14 ssh e2 'sleep 2; for k in 400000 45056; do echo $k >/proc/sys/vm/min_free_kbytes; sleep 2; done' &
+ping -q -f -l 50 -s 8000 -w 15 e2
+ping -c 1 -w 10 e2
+"""
 BLACKOUT = """\
 Feature: Cold start
   Scenario: All members lose power
@@ -125,6 +133,15 @@ def test_the_tasks_of_a_stock_server_name_their_driver():
     copy(CASES / "ordinary-server-tasks", "blank", nodes={"e1": {"disk": "8G"}})
     output = run(FENCELINE, "provision", "blank")
     assert "The driver libvirt boots a stock server" in output and "No space left" not in output
+
+
+@pytest.mark.xfail(
+    strict=True, raises=AssertionError, reason="UML's vector driver receives nothing after one failed allocation"
+)
+def test_a_network_card_survives_a_shortage_of_memory():
+    copy(CASES / "ordinary-server-tasks", "blank")
+    Path("build.sh").write_text(SHORT_OF_MEMORY)
+    assert "declare the service" in run(FENCELINE, "provision", "blank")  # the script succeeds, and builds no cluster
 
 
 @pytest.fixture
