@@ -9,7 +9,7 @@ from typing import cast
 from fenceline.core.errors import ClusterError
 from fenceline.core.terminal import one_line
 from fenceline.guest.seed import SeedDisk
-from fenceline.stacks.declared.model import Declared
+from fenceline.stacks.declared.settings import DeclaredSettings
 from fenceline.stacks.replicating import MemberStatus, ReplicatingStack, cluster_state
 from fenceline.stacks.state import ClusterState
 from fenceline.stacks.status_sections import ADDRESSES_COMMAND, parse_addresses, split_sections
@@ -24,8 +24,8 @@ class DeclaredStack(ReplicatingStack):
     logs = ()
 
     @property
-    def _settings(self) -> Declared:
-        return cast(Declared, self.topology.stack)
+    def _settings(self) -> DeclaredSettings:
+        return cast(DeclaredSettings, self.topology.stack)
 
     def seed_member(self, node: str, seed: SeedDisk) -> None:
         """Do nothing: the user's playbook or script has set the member up."""
