@@ -150,8 +150,8 @@ def test_the_installed_package_is_the_one_imported(venv_dir, project):
         ("--help", "usage: fenceline"),
         ("topology list", "web-iscsi "),
         ("topology check web-iscsi", "2 cluster nodes"),
-        ("fault list", "power-off"),
-        ("status", "no cluster is up"),
+        ("cluster fault list", "power-off"),
+        ("cluster status", "no cluster is up"),
     ],
 )
 def test_the_command_works(venv_dir, project, arguments, expected):

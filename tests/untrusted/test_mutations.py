@@ -56,7 +56,6 @@ RARE_FIELDS = [
         "stack": {"config": "adopted", "resource_ids": {"web": "g"}, "expected_down": ["x"], "properties": {"a": "b"}},
     },
     {
-        "nodes": {"rs-01": {"guest": {"image": "adopted/cib.xml"}}},
         "services": {
             "web": {
                 "group": [

@@ -216,7 +216,7 @@ class _Draft:
             mirror_proxy.serving(listener, mirrors, executor),
             contextlib.closing(Gateway(make_socket, executor)) as gateway,
         ):
-            for network in {uplink(topology, node) for node in topology.provisioned_nodes}:
+            for network in sorted({uplink(topology, node) for node in topology.provisioned_nodes}):
                 gateway.serve_names(str(harness_address(topology, network)))
             for node in topology.provisioned_nodes:
                 if node in own:

@@ -69,7 +69,7 @@ class Gateway:
         self._hosts = hosts
         self.refused.clear()
         self.unreachable.clear()
-        for port in {port for host in hosts for port in _ports(host)} - set(self._listeners):
+        for port in sorted({port for host in hosts for port in _ports(host)} - set(self._listeners)):
             listener = self._listeners[port] = self._make_socket(socket.SOCK_STREAM)
             self._sockets.append(listener)
             try:
