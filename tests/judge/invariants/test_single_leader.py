@@ -6,10 +6,14 @@ import pytest
 
 from fenceline.core.clock import SECOND
 from fenceline.judge import History
+from fenceline.judge.exemptions.recovery_point import within_rpo
 from fenceline.judge.pending import pending_items
+from fenceline.judge.timeline.outages import service_outages
+from fenceline.model.event import Append
+from fenceline.model.impact import Impact
 from fenceline.model.load import load_topology
 from fenceline.model.verdict import Verdict
-from tests.judge.logs import Log, green
+from tests.judge.logs import Log, green, ns
 from tests.provision.declared import etcd_topology
 
 
@@ -52,11 +56,17 @@ def test_the_run_waits_until_a_former_leader_had_to_step_down():
     assert not pending_items(History(leads(log, 12, "e1", False).events, log.topology), 12 * SECOND)
 
 
-@pytest.mark.parametrize(("is_frozen", "verdict"), [(False, Verdict.UNKNOWN), (True, Verdict.PASS)])
-def test_a_command_that_times_out_says_nothing_unless_the_process_is_frozen(is_frozen, verdict):
+@pytest.mark.parametrize(
+    ("impact", "healed", "verdict"),
+    [
+        (Impact(), None, Verdict.UNKNOWN),
+        (Impact(disturbed=frozenset({"store"})), None, Verdict.PASS),
+        (Impact(disturbed=frozenset({"store"})), 20, Verdict.UNKNOWN),
+    ],
+)
+def test_a_command_that_times_out_says_nothing_except_while_the_process_is_stalled(impact, healed, verdict):
     log = leads(started(), 1, "e1").add(9, "guest", "e1", "leader", 3.5, present=False, timed_out=True)
-    if is_frozen:
-        log.fault(6, "service-hang", "e1", node="e1", service="store")
+    log.fault(6, "service-hang", "e1", impact=impact, healed=healed)
     assert leads(log, 10, "e2").end(60).check("single leader").verdict is verdict
 
 
@@ -78,3 +88,22 @@ def test_a_member_is_elected_only_with_quorum_as_far_as_polling_shows(quorum_s, 
     log.power(0, "db-01", "on", baseline=True).ready(1).quorum(3, "db-01", False, late=2)
     leads(log, 10, "db-01").quorum(quorum_s, "db-01", True, "db-01", "db-02", late=2)
     assert log.end(60).check("no service without quorum").verdict is verdict
+
+
+def test_an_outage_ends_at_the_new_leader_although_its_report_comes_later():
+    log = leads(leads(started(), 1, "e1").power(10, "e1", "paused"), 14.4, "e2")
+    for step in range(20, 300):
+        log.add(step / 10, "client", None, "reply", service="store", ok=not 100 <= step < 140, sent_ns=ns(step / 10))
+    (outage,) = service_outages(History(log.end(30).events, log.topology), "store")
+    assert (outage.owner_before, outage.owner_after) == ("e1", "e2")
+
+
+@pytest.mark.parametrize(("sender", "is_exempt"), [("e1", True), ("e3", False)])
+def test_the_rpo_covers_only_what_a_leader_acknowledged(sender, is_exempt):
+    log = leads(leads(started(), 1, "e1").off(10, "e1"), 12, "e2")
+    for number, (t, node) in enumerate([(9, sender), (13, "e2")]):
+        data = {"service": "store", "id": number, "ok": True, "sent_ns": ns(t), "sender": node}
+        log.add(t + 0.01, "client", node, "append", **data)
+    history = History(log.end(30).events, log.topology)
+    writes = list(history.of(Append))
+    assert bool(within_rpo(history, "store", 30, writes[:1], writes)[0]) is is_exempt

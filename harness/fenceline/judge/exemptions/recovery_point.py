@@ -7,6 +7,7 @@ from fenceline.judge.timeline.history import History
 from fenceline.judge.timeline.intervals import Span
 from fenceline.judge.timeline.ownership import interruptions_during
 from fenceline.judge.timeline.records import lost_series
+from fenceline.judge.timeline.resources import LEADER
 from fenceline.model.event import Request
 from fenceline.model.verdict import ExemptionUse
 
@@ -36,6 +37,10 @@ def within_rpo(
 def _ends_with_promotion(history: History, series: list[Request], survivor: Request | None) -> bool:
     """Return whether another node took over between the lost ``series`` and the next write that survived."""
     last, until_ns = series[-1], survivor.t_ns if survivor else history.log_end_ns
+    if history.topology.stack.leader_command and last.sender:
+        written = Span(series[0].sent_ns, last.t_ns)
+        if not any(held.possible.touches(written) for held in history.held(LEADER, last.sender)):
+            return False  # a replica has acknowledged them
     interruptions = interruptions_during(history, last.service, Span(series[0].t_ns, until_ns))
     moves = [move for move in interruptions if move.new_owner and not move.is_in_place]
     if survivor and last.sender and survivor.sender not in (None, last.sender):

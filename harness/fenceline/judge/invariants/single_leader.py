@@ -8,11 +8,12 @@ from fenceline.core.clock import SECOND
 from fenceline.judge.check_results import Tally
 from fenceline.judge.registry import invariant
 from fenceline.judge.timeline.causes import COMMAND
-from fenceline.judge.timeline.fault_records import FaultRecord, faults_during
+from fenceline.judge.timeline.fault_records import FaultRecord, fault_records
 from fenceline.judge.timeline.history import History, times_of
 from fenceline.judge.timeline.intervals import FOREVER, IntervalSet, Span, overlaps, to_ns
 from fenceline.judge.timeline.resources import LEADER, service_of
 from fenceline.model.event import Leader
+from fenceline.model.survivability import affects_service
 from fenceline.model.verdict import CheckResult, Harm, Verdict
 
 #: The time within which an agent reports the result of the command.
@@ -76,18 +77,21 @@ def undecided_rivals(history: History) -> Iterator[tuple[str, int]]:
 
 
 def _unanswered_rivals(history: History) -> Iterator[tuple[str, str, Span]]:
-    """Yield (node, leader, span) where the command timed out on a former leader, which no fault had stalled."""
+    """Yield (node, leader, span) where the command timed out on a former leader, while no fault stalled that."""
+    leaders = history.while_running(history.held(LEADER))
     for node in history.topology.cluster_nodes:
         reports = history.of(Leader, node)
+        stalls = IntervalSet(record.span for record in fault_records(history) if _stalls(history, record, node))
         for before, report, after in zip(reports, reports[1:], [*reports[2:], None], strict=False):
-            silence = Span(report.t_ns, after.t_ns if after else FOREVER)
-            faults = faults_during(history, Span(report.t_ns - report.late_ns, report.t_ns))
-            is_stalled = any(node in each.begin.targets and _may_stall(each) for each in faults)
-            if before.present and report.timed_out and not is_stalled:
-                silences = IntervalSet([silence]) - times_of(history.off(node))
-                for held in history.while_running(history.held(LEADER)):
-                    yield from ((node, held.node, history.logged(span)) for span in silences & times_of([held]))
+            if before.present and report.timed_out:
+                silence = IntervalSet([Span(report.t_ns, after.t_ns if after else FOREVER)])
+                silence = silence - stalls - times_of(history.off(node))
+                for held in leaders:
+                    yield from ((node, held.node, history.logged(span)) for span in silence & times_of([held]))
 
 
-def _may_stall(record: FaultRecord) -> bool:
-    return not record.impact.dead_links and record.begin.fault != COMMAND
+def _stalls(history: History, record: FaultRecord, node: str) -> bool:
+    """Return whether the fault keeps the service on ``node`` from running, and not just from being heard."""
+    if node not in record.begin.targets or record.impact.dead_links or record.begin.fault == COMMAND:
+        return False
+    return affects_service(history.topology, next(iter(history.topology.services)), node, record.impact, in_place=True)

@@ -90,7 +90,8 @@ def _outage(history: History, name: str, down: Downtime) -> Outage:
     # A reply may arrive at the very moment when its director loses power or gives up the address.
     sent_ns = down.before.sent_ns if down.before else start_ns
     old_owner = _owner(history, name, down.before, start_ns, sent_ns, sent_ns - SECOND // 10)
-    new_owner = _owner(history, name, down.until, end_ns)
+    # Leaders are polled, so the last report at the end of the outage may still be that of the former one.
+    new_owner = _owner(history, name, down.until, end_ns + SECOND * bool(history.topology.stack.leader_command))
     error_s = (begin.error_ns + end.error_ns) / SECOND
     phases = (
         Failover(history, name, begin, end, old_owner, new_owner).phases(down.is_over)
