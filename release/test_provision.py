@@ -23,6 +23,20 @@ ip link set lo up; mount -t sysfs none /sys; mount --bind hosts /etc/hosts
 python3 -m http.server --bind 127.0.0.1 --directory repository 80 >/dev/null 2>&1 & trap "kill $!" EXIT
 "$@"
 """
+#: Runs its arguments with a TLS server on loopback. The host's network stays, because Debian's mirror is needed.
+WITH_VENDOR = """\
+{ cat /etc/hosts; echo 127.0.0.89 vendor.example.test other.example.test; } >hosts; mount --bind hosts /etc/hosts
+export no_proxy="$no_proxy,example.test"
+openssl req -x509 -newkey rsa:2048 -nodes -subj /CN=vendor.example.test -keyout key.pem -out vendor.pem 2>/dev/null
+openssl s_server -www -quiet -accept 127.0.0.89:8443 -key key.pem -cert vendor.pem >/dev/null 2>&1 &
+trap "kill $!" EXIT
+"$@"
+"""
+DOWNLOADS = """\
+#!/bin/sh -e
+curl -fsS -o /dev/null --cacert vendor.pem https://vendor.example.test:8443/ && echo downloaded
+curl -fsS https://other.example.test/
+"""
 #: Raises the kernel's reserve above the free memory while packets arrive.
 SHORT_OF_MEMORY = """\
 #!/bin/sh -e
@@ -123,6 +137,12 @@ def test_an_nfs_server_gets_a_client():
     assert checks(Verdict.FAIL) == {"NFS locks survive"}  # the script sets no nfs_server_scope
 
 
+def test_an_iscsi_target_gets_a_client():
+    copy(CASES / "iscsi-target", "target")
+    assert "1 passed" in cut_power("target", "disks", 90)
+    assert "durability" in checks(Verdict.PASS)
+
+
 def test_sbd_survives_a_cold_start():
     copy(CASES / "sbd-resets-at-cold-start", "share")
     cut_power("share", "nfs", 173)
@@ -133,6 +153,14 @@ def test_the_tasks_of_a_stock_server_name_their_driver():
     copy(CASES / "ordinary-server-tasks", "blank", nodes={"e1": {"disk": "8G"}})
     output = run(FENCELINE, "provision", "blank")
     assert "The driver libvirt boots a stock server" in output and "No space left" not in output
+
+
+def test_a_machine_reaches_a_listed_host_by_https_and_no_other():
+    settings = {"hosts": ["vendor.example.test:8443"], "inputs": ["../vendor.pem"]}
+    copy(CASES / "ordinary-server-tasks", "blank", provision=settings)
+    Path("build.sh").write_text(DOWNLOADS)
+    output = run("unshare", "--mount", "sh", "-ec", WITH_VENDOR, "sh", FENCELINE, "provision", "blank")
+    assert "downloaded" in output and "hosts: ['vendor.example.test:8443', 'other.example.test']" in output
 
 
 @pytest.mark.xfail(
