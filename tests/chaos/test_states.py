@@ -8,6 +8,7 @@ from fenceline.chaos.states import State, StateTracker, track_states
 from fenceline.core.clock import SECOND
 from fenceline.model.event import Event
 from fenceline.model.load import load_topology
+from tests.provision.declared import etcd_topology
 
 A, B, S = "rs-01", "rs-02", "san-01"
 
@@ -177,3 +178,10 @@ def test_directors_without_a_shared_membership_are_steady():
     assert tracker.state is State.STEADY
     tracker.add_event(Event(6 * SECOND, "machine", "lb2", "power.off", {"why": "power_off"}))
     assert tracker.state is State.DEGRADED
+
+
+def test_the_leader_of_a_declared_service_is_its_active_node():
+    log = Log(etcd_topology()).at(0, "e2", "leader", present=True)
+    assert log.at(0.2, "e1", "reply", service="store", ok=True, sent_ns=0).tracker.active_node("store") == "e2"
+    log.at(0, "e2", "power.paused").at(0, "e3", "leader", present=True)
+    assert log.at(0.2, "e1", "reply", service="store", ok=True, sent_ns=0).tracker.active_node("store") == "e3"

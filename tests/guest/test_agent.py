@@ -17,6 +17,7 @@ import sys
 import time
 from collections.abc import Callable
 from pathlib import Path
+from unittest.mock import Mock
 
 import pytest
 
@@ -497,3 +498,13 @@ def test_the_complete_agent(running_agent):
 def test_the_end_of_a_long_line_can_be_searched_or_counts_as_dropped(length, end):
     [record] = agent.journal_records({"MESSAGE": "x" * length + " on fire", "__MONOTONIC_TIMESTAMP": "1"})
     assert record.endswith(end)
+
+
+def test_the_leader_is_still_watched_after_the_node_could_start_no_process(monkeypatch):
+    call = Mock(side_effect=[0, BlockingIOError(errno.EAGAIN, "fork"), 1, SystemExit])
+    monkeypatch.setattr(subprocess, "call", call)
+    monkeypatch.setattr(agent, "LEADER_POLL_S", 0)
+    reports = []
+    with pytest.raises(SystemExit):
+        agent.watch_leader("true", reports.append)
+    assert [(each["present"], each["timed_out"]) for each in reports] == [(True, False), (False, True), (False, False)]

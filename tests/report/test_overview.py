@@ -328,10 +328,18 @@ def test_the_benchmark_finds_a_step_in_moderate_noise():
 
 
 @pytest.mark.parametrize(
-    ("seconds", "verdict", "is_explained"), [(90, "PASS", True), (90, "FAIL", False), (9, "PASS", False)]
+    ("seconds", "verdict", "reason", "is_explained"),
+    [
+        (90, "PASS", "", True),
+        (90, "FAIL", "failover budget", False),
+        (90, "FAIL", "durability", True),
+        (9, "PASS", "", False),
+    ],
 )
-def test_a_pass_above_the_budget_is_explained(seconds, verdict, is_explained):
-    assert ("that budget does not apply" in overview([figures(1, seconds, verdict)]).sentence) is is_explained
+def test_a_pass_above_the_budget_is_explained(seconds, verdict, reason, is_explained):
+    assert (
+        "that budget does not apply" in overview([figures(1, seconds, verdict, reason=reason)]).sentence
+    ) is is_explained
 
 
 def phased(starts_s, detections_s=(3.1, 6.4, 4.2, 7.0, 3.6, 3.3)):

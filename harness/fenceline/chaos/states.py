@@ -11,7 +11,8 @@ from enum import StrEnum
 
 from fenceline.core.clock import SECOND
 from fenceline.faults.base import affected_part_of
-from fenceline.judge.timeline.resources import resource_key
+from fenceline.judge.timeline.intervals import Key
+from fenceline.judge.timeline.resources import LEADER, resource_key
 from fenceline.model.event import (
     Address,
     AgentStart,
@@ -22,6 +23,7 @@ from fenceline.model.event import (
     DrbdRole,
     Event,
     HostWait,
+    Leader,
     Listen,
     LoggedLine,
     Mount,
@@ -77,7 +79,7 @@ class StateTracker:
         self._membership_changed_ns = -_REPLY_VALID_NS
         self._fencing_since_ns: dict[str, int] = {}
         # By resource, such as ("mount", "/srv/www"): the nodes that hold it.
-        self._holders: dict[tuple[str, str | int], set[str]] = {}
+        self._holders: dict[Key, set[str]] = {}
         # By service: (time of the last good reply, the node that sent it).
         self._last_good_replies: dict[str, tuple[int, str | None]] = {}
         self._last_request_ns: dict[str, int] = {}
@@ -104,7 +106,7 @@ class StateTracker:
                 self._fencing_since_ns.pop(event.node, None)  # It was already off, so no power event will follow.
             case AgentStart():
                 self._drop_resources_of(event.node)
-            case Mount() | Address() | Listen() | DrbdRole():
+            case Mount() | Address() | Listen() | DrbdRole() | Leader():
                 self._add_resource_event(event)
             case DrbdDisk():
                 self._replicas[event.resource, event.node] = event.disk == "UpToDate"
@@ -124,8 +126,12 @@ class StateTracker:
     def _server(self, reply: Reply) -> str | None:
         """Return the node that served a good ``reply``.
 
-        That is the one with the VIP behind a load balancer, and if the application does not name its node.
+        That is the one with the VIP behind a load balancer, and if the application does not name its node. If a
+        command tells the leader, it is the leader, whichever node the client has reached.
         """
+        if self.topology.stack.leader_command:
+            leaders = list(filter(self._is_running, self._holders.get(LEADER, ())))
+            return leaders[0] if len(leaders) == 1 else None
         service = self.topology.services.get(reply.service)
         if service is None or service.vip is None or (reply.sender and not service.real_servers):
             return reply.sender
@@ -146,8 +152,8 @@ class StateTracker:
         for holders in self._holders.values():
             holders.discard(node)
 
-    def _add_resource_event(self, event: Mount | Address | Listen | DrbdRole) -> None:
-        key: tuple[str, str | int]
+    def _add_resource_event(self, event: Mount | Address | Listen | DrbdRole | Leader) -> None:
+        key: Key
         match event:
             case Mount():
                 key, is_held = ("mount", event.mountpoint), event.mounted
@@ -157,6 +163,8 @@ class StateTracker:
                 key, is_held = ("listen", event.port), event.present
             case DrbdRole():
                 key, is_held = ("primary", event.resource), event.role == "Primary"
+            case Leader():
+                key, is_held = LEADER, event.present
         holders = self._holders.setdefault(key, set())
         (holders.add if is_held else holders.discard)(event.node)
 

@@ -592,8 +592,11 @@ def watch_leader(command, report):
     previous, previous_start = None, time.monotonic()
     while True:
         start = time.monotonic()
-        present = subprocess.call(limited, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL) == 0
-        state = {"present": present, "timed_out": not present and time.monotonic() - start >= LEADER_TIMEOUT_S}
+        try:
+            present = subprocess.call(limited, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL) == 0
+            state = {"present": present, "timed_out": not present and time.monotonic() - start >= LEADER_TIMEOUT_S}
+        except OSError:  # a fault has used up the processes or the files, so the command gave no answer either
+            state = {"present": False, "timed_out": True}
         if state != previous:
             report(dict(state, late_s=round(time.monotonic() - previous_start, 3)))
         previous, previous_start = state, start

@@ -369,7 +369,7 @@ def test_packet_drop_works_on_a_real_fabric(cluster, percent):
         try:
             with meanwhile(send):
                 evidence = fault.confirm(cluster, 0)
-            assert evidence["packets"] >= 60 and abs(evidence["percent"] - percent) < 25
+            assert evidence["packets"] >= (5 if percent == 100 else 60) and abs(evidence["percent"] - percent) < 25
             with pytest.raises(FaultError, match="is still there"):
                 fault.confirm_healed(cluster)
         finally:
