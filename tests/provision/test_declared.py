@@ -15,6 +15,7 @@ from fenceline.config.adopt.acceptance_feature import feature_text
 from fenceline.config.source.failover_budget import Budget
 from fenceline.model.load import TopologyError, load_blank_topology
 from fenceline.model.probes import unprobed_services
+from fenceline.observe.append_client import _locators
 from fenceline.observe.appends import AppendRecorder
 from fenceline.observe.declared_records import leader_address, serving_node
 from fenceline.observe.log import EventLog
@@ -79,6 +80,18 @@ def test_records_are_read_at_the_leader_and_credited_to_the_replica_that_took_th
     appends = AppendRecorder(target, count(1), EventLog(), set(), leader_address=partial(leader_address, nodes))
     assert (appends.endpoint[0], appends.endpoint_to_read()[0]) == ("192.168.50.11", "192.168.50.12")
     assert [serving_node(nodes, is_relayed, "192.168.50.11") for is_relayed in (False, True)] == ["e1", "e2"]
+
+
+@pytest.mark.parametrize(("holder", "read_at"), [("e1", "192.168.50.12"), ("e2", "192.168.50.200")])
+def test_records_are_read_at_the_leader_if_a_replica_has_the_vip(holder, read_at):
+    topology = etcd_topology(provision=application(address="192.168.50.200"))
+    agents = SimpleNamespace(
+        leaders=lambda: ["e2"], holdings_of=lambda node: ["address 192.168.50.200"] if node == holder else []
+    )
+    nodes = SimpleNamespace(topology=topology, agents=agents, is_running=lambda node: True)
+    ((target,),) = all_targets(topology).values()
+    appends = AppendRecorder(target, count(1), EventLog(), set(), *_locators(nodes, topology, "store"))
+    assert appends.endpoint_to_read()[0] == read_at
 
 
 def test_a_topology_that_gains_hosts_during_the_pause_needs_trust(tmp_path, monkeypatch, capsys):

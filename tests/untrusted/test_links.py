@@ -6,6 +6,7 @@ import os
 import struct
 
 import pytest
+import yaml
 
 from fenceline.chaos.findings.baseline import add_entries
 from fenceline.chaos.soak import Soak
@@ -13,6 +14,7 @@ from fenceline.chaos.workers.remote_scenarios import files_to_send
 from fenceline.cli import main
 from fenceline.core.paths import UnsafePathError, confined
 from fenceline.model.load import is_own_topology
+from tests.provision.declared import EXAMPLE
 from tests.untrusted.inputs import SECRET, write_run, write_topology
 
 
@@ -127,3 +129,12 @@ def test_the_journal_of_a_database_deletes_no_file(sent, host):
     (sent / "history.sqlite-journal").write_bytes(header.ljust(1024, b"\0") + super_journal)
     main(command)
     assert (host / "secret").exists()
+
+
+def test_a_cloud_image_is_not_read_through_a_long_link(sent, host, capsys):
+    long_link(sent / "data/link", host / "secret")
+    raw = yaml.safe_load((EXAMPLE / "topologies/store.yaml").read_text())
+    raw |= {"guest": {"image": "data/link"}, "provision": {"script": "t.yaml"}}
+    (sent / "t.yaml").write_text(yaml.safe_dump(raw))
+    assert main(["topology", "check", str(sent / "t.yaml")]) != 0
+    assert "symbolic link" in "".join(capsys.readouterr())

@@ -55,14 +55,8 @@ class ObservedCauses(Diagnosis):
 
     def _waits_for_leader(self) -> Iterator[Wait]:
         failure, leaders = self.failure, self.history.while_running(self.history.held(LEADER))
-        units = self.topology.stack.member_units(self.topology)
         for span in times_of(leaders).complement() & failure.downtime:
-            said = next(
-                filter(None, (failure.complaint(span, node, units) for node in self.topology.cluster_nodes)), ""
-            )
-            yield Wait(
-                span, Cause("no-leader", f"no member was the leader, and requests failed{self._error(span)}{said}")
-            )
+            yield Wait(span, Cause("no-leader", f"no member was the leader, and requests failed{self._error(span)}"))
         for held in leaders:
             for span in times_of([held]) & failure.downtime:
                 text = f"{held.node} was the leader, but requests failed{self._error(span)}"

@@ -90,15 +90,15 @@ class SeedDisk:
             file.truncate(file.tell() + -file.tell() % _BLOCK_BYTES)
 
 
-#: No server starts its services earlier. sbd 1.5 dates an unhealthy servant to the uptime 1 s (inquisitor_child), and
-#: so takes it for healthy until 5 s. Without disks, it then resets the node unless a DC is elected in time.
+#: A real server needs at least this long to boot. During the first 5 s of uptime, sbd 1.5 takes an unhealthy servant
+#: for healthy (inquisitor_child). Diskless SBD then resets the node unless a DC is elected within the watchdog timeout.
 SERVER_UPTIME_S = 5
 
 
 def await_uptime_command(seconds: int) -> str:
     """Return a command that waits until the kernel has run for ``seconds``.
 
-    Some software writes 0 or 1 for "long ago" on the monotonic clock. Only our machines boot fast enough to refute it.
+    Some software writes 0 or 1 for "long ago" on the monotonic clock. That is wrong just after a fast boot.
     """
     return f'until read -r up _ </proc/uptime && [ "${{up%%.*}}" -ge {seconds} ]; do sleep 0.1; done'
 

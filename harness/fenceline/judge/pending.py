@@ -18,7 +18,7 @@ from fenceline.judge.exemptions.downtime import CountedDowntime, budget_s, count
 from fenceline.judge.invariants.arp_announcements import pending_announcements
 from fenceline.judge.invariants.failback import missing_failbacks
 from fenceline.judge.invariants.lost_members import unfenced_losses
-from fenceline.judge.invariants.single_leader import undecided_rivals
+from fenceline.judge.invariants.single_leader import pending_step_downs
 from fenceline.judge.side_clients import endpoint_incidents, routed_incidents, shared_times, side_downtime
 from fenceline.judge.timeline.causes import COMMAND, FIRST_ACTION_S
 from fenceline.judge.timeline.downtime import UNSTEADY_SHARE
@@ -271,7 +271,7 @@ def _open_checks(history: History) -> Iterator[PendingItem]:
 
     for loss, limit in unfenced_losses(history):
         yield item(f"the fencing of {loss.lost}, which {loss.survivor} has lost", limit)
-    for node, due_ns in undecided_rivals(history):
+    for node, due_ns in pending_step_downs(history):
         yield PendingItem(f"the former leader {node} to step down", due_ns)
     for failback in missing_failbacks(history):
         yield item(f"the return of {failback.service} to {failback.preferred}", failback.limit)

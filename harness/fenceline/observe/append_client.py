@@ -8,7 +8,7 @@ HTTP server that appends to a file.
 from __future__ import annotations
 
 import itertools
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from functools import partial
 from typing import Any, Protocol
 
@@ -74,12 +74,7 @@ class AppendClient:
             numbers = self._numbers[name] = itertools.count(first_record)
             self._writers[name] = {}
             for target in targets:
-                appends = AppendRecorder(target, numbers, log, self._nodes)
-                # Fenceline's own applications and databases name their node in each reply.
-                if cluster and (service.records or topology.provision):
-                    is_relayed = bool(service.records or getattr(service.daemon, "client_port", None))
-                    locators = partial(serving_node, cluster, is_relayed), partial(leader_address, cluster)
-                    appends = AppendRecorder(target, numbers, log, self._nodes, *locators)
+                appends = AppendRecorder(target, numbers, log, self._nodes, *_locators(cluster, topology, name))
                 if service.records is not None:
                     assert cluster is not None
                     self._writers[name][target] = DeclaredWriter(target, appends, cluster, fabric, log, loop)
@@ -173,3 +168,13 @@ class AppendClient:
             )
         )
         return True
+
+
+def _locators(cluster: Nodes | None, topology: Topology, name: str) -> list[Callable[[str], str | None]]:
+    """Return the arguments ``owner`` and ``leader_address`` of an ``AppendRecorder``, as far as it needs them."""
+    service = topology.services[name]
+    if not cluster or not (service.records or topology.provision):
+        return []  # Fenceline's own applications and databases name their node in each reply
+    if getattr(service.daemon, "client_port", None):  # a proxy, which finds the leader itself
+        return [partial(serving_node, cluster, True)]
+    return [partial(serving_node, cluster, bool(service.records)), partial(leader_address, cluster)]

@@ -17,8 +17,8 @@ class AppendRecorder:
     """Numbers and records the appends to ``target``. All targets of a service share the iterator ``numbers``.
 
     An event names the node that answered (``from``) only if it is one of ``nodes``. If an acknowledgement names
-    no such node, ``owner`` may return the one that serves at an address. ``leader_address`` returns the address
-    of the one member that leads, or None.
+    no such node, ``owner`` may return the one that serves at an address. ``leader_address`` takes a replica's
+    address, and returns that of the leader. For any other address it returns None.
 
     Attributes:
         endpoint: (address, port) for the next append. After a failure it is the target's next address.
@@ -31,7 +31,7 @@ class AppendRecorder:
         log: EventLog,
         nodes: Set[str],
         owner: Callable[[str], str | None] = lambda address: None,
-        leader_address: Callable[[], str | None] = lambda: None,
+        leader_address: Callable[[str], str | None] = lambda address: None,
     ) -> None:
         self._leader_address = leader_address
         self._target, self._numbers, self._log, self._nodes = target, numbers, log, nodes
@@ -42,10 +42,10 @@ class AppendRecorder:
     def endpoint_to_read(self) -> tuple[str, int]:
         """Return where the records are to be read. Raise OSError if that may be a replica which lacks some.
 
-        That is the leader, if the clients know its address: a record that only a replica has will be lost.
+        If the clients use a replica, the leader is read instead: a record that only a replica has will be lost.
         """
-        if (leader := self._leader_address()) in self._target.addresses:
-            return str(leader), self._target.port
+        if leader := self._leader_address(self.endpoint[0]):
+            return leader, self._target.port
         if not self._is_served and self._target.alternatives:
             raise OSError("no endpoint takes writes")
         return self.endpoint

@@ -65,10 +65,12 @@ def serving_node(nodes: Nodes, is_relayed: bool, host: str) -> str | None:
     return next(iter(leaders), None) if is_relayed else machine
 
 
-def leader_address(nodes: Nodes) -> str | None:
-    """Return the leader's address in the service network, if exactly one running member leads."""
+def leader_address(nodes: Nodes, host: str) -> str | None:
+    """Return the leader's own address if ``host`` is another member's. Return None unless exactly one member leads."""
     topology, leaders = nodes.topology, _leaders(nodes)
-    return str(address(topology, leaders[0], topology.networks_with("service")[0])) if len(leaders) == 1 else None
+    if len(leaders) != 1 or machine_at(nodes, host) not in set(topology.cluster_nodes) - set(leaders):
+        return None
+    return str(address(topology, leaders[0], topology.networks_with("service")[0]))
 
 
 def _leaders(nodes: Nodes) -> list[str]:

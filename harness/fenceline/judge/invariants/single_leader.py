@@ -56,14 +56,14 @@ def single_leader(history: History) -> CheckResult:
                 service=service_of(history.topology, LEADER),
                 nodes=(earlier.node, later.node),
             )
-    for node, other, span in _unanswered_rivals(history):
+    for node, other, span in _silent_former_leaders(history):
         if span.length_ns > allowed_ns:
             reason = f"stack.leader timed out on the former leader {node} while {other} led, {history.from_to(span)}"
             tally.add(Verdict.UNKNOWN, span, f"{reason}: use a command that asks only the local process")
     return tally.result(f"two members led for at most {longest_s:.1f} s" if longest_s else "one member led at a time")
 
 
-def undecided_rivals(history: History) -> Iterator[tuple[str, int]]:
+def pending_step_downs(history: History) -> Iterator[tuple[str, int]]:
     """Yield (a former leader that may still lead beside another, the time at which the invariant is decided)."""
     if not history.topology.stack.leader_command:
         return
@@ -71,13 +71,13 @@ def undecided_rivals(history: History) -> Iterator[tuple[str, int]]:
     for _, _, earlier, later in overlaps(history.while_running(history.held(LEADER))):
         if (both := earlier.certain & later.certain).end_ns >= history.log_end_ns:
             yield earlier.node, both.start_ns + allowed_ns + _REPORT_NS
-    for node, _, span in _unanswered_rivals(history):
+    for node, _, span in _silent_former_leaders(history):
         if span.end_ns >= history.log_end_ns:
             yield node, span.start_ns + allowed_ns + _REPORT_NS
 
 
-def _unanswered_rivals(history: History) -> Iterator[tuple[str, str, Span]]:
-    """Yield (node, leader, span) where the command timed out on a former leader, while no fault stalled that."""
+def _silent_former_leaders(history: History) -> Iterator[tuple[str, str, Span]]:
+    """Yield (node, leader, span) where the command timed out on a former leader that no fault had stalled."""
     leaders = history.while_running(history.held(LEADER))
     for node in history.topology.cluster_nodes:
         reports = history.of(Leader, node)

@@ -91,7 +91,8 @@ def _outage(history: History, name: str, down: Downtime) -> Outage:
     sent_ns = down.before.sent_ns if down.before else start_ns
     old_owner = _owner(history, name, down.before, start_ns, sent_ns, sent_ns - SECOND // 10)
     # Leaders are polled, so the last report at the end of the outage may still be that of the former one.
-    new_owner = _owner(history, name, down.until, end_ns + SECOND * bool(history.topology.stack.leader_command))
+    reported_ns = end_ns + SECOND if history.topology.stack.leader_command else end_ns
+    new_owner = _owner(history, name, down.until, reported_ns)
     error_s = (begin.error_ns + end.error_ns) / SECOND
     phases = (
         Failover(history, name, begin, end, old_owner, new_owner).phases(down.is_over)
