@@ -38,7 +38,6 @@ from fenceline.cli.commands.chaos import reap_dead
 from fenceline.cli.commands.cluster import log_progress
 from fenceline.core.project import current_project
 from fenceline.faults import FAULTS
-from fenceline.faults.samples import chaos_samples
 from fenceline.judge.verdict import load_run
 from fenceline.model.documents import parse_yaml
 from fenceline.model.event import Declaration
@@ -86,7 +85,9 @@ class SeededDefect:
     @property
     def never_generated(self) -> list[str]:
         """The faults that the scenario needs and that chaos never generates."""
-        return [action.fault for action in self.scenario_schedule.actions if not chaos_samples(FAULTS[action.fault])]
+        return [
+            action.fault for action in self.scenario_schedule.actions if hasattr(FAULTS[action.fault], "not_in_chaos")
+        ]
 
     def record(self, schedule: Schedule, outcome: Outcome) -> None:
         """Record ``outcome`` if ``schedule`` belongs to this defect's campaign."""

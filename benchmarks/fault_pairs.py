@@ -31,7 +31,7 @@ from fenceline.core.clock import HOST_CLOCK
 from fenceline.core.project import current_project
 from fenceline.faults import FAULTS, ActiveFault, Fault
 from fenceline.faults.claims import PowerOf, UnitOf, claims_of
-from fenceline.faults.samples import RoleMap, chaos_samples, fault_from_sample
+from fenceline.faults.samples import RoleMap, fault_from_sample, samples
 from fenceline.faults.state import FaultState
 from fenceline.model.load import load_topology
 from fenceline.model.topology import Topology
@@ -66,11 +66,17 @@ def faults_on_standby(topology: Topology) -> list[Fault]:
     faults = (
         fault_from_sample(role_map, name, sample)
         for name, cls in sorted(FAULTS.items())
-        if not getattr(cls, "on_serving_node", None)
-        for sample in chaos_samples(cls)
+        if not getattr(cls, "on_serving_node", None) and not hasattr(cls, "not_in_chaos")
+        for sample in samples(cls)
         for role_map in (RoleMap(topology), RoleMap(topology, (standby, active, *others)))
     )
-    return [fault for fault in dict.fromkeys(faults) if fault and fault.targets == (standby,)]
+    return [
+        fault
+        for fault in dict.fromkeys(faults)
+        if fault
+        and fault.targets == (standby,)
+        and not (hasattr(fault, "chaos_exclusion") and fault.chaos_exclusion(topology))
+    ]
 
 
 def possible_pairs(topology: Topology) -> Iterator[tuple[tuple[Fault, Fault], str]]:

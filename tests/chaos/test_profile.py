@@ -6,7 +6,6 @@ import pytest
 
 from fenceline.chaos.profile import ProfileError, families, known_profiles, load_profile
 from fenceline.faults import FAULTS
-from fenceline.faults.samples import chaos_samples
 
 SHIPPED = ["admin", "everything", "fencing", "load", "network", "power", "storage", "time"]
 
@@ -19,12 +18,14 @@ def test_every_shipped_profile_selects_faults():
 
 def test_everything_selects_all_faults_except_seeded_defects():
     assert set(load_profile("everything").weights()) == {
-        name for name, cls in FAULTS.items() if chaos_samples(cls) and cls.__module__.startswith("fenceline.faults.")
+        name
+        for name, cls in FAULTS.items()
+        if not hasattr(cls, "not_in_chaos") and cls.__module__.startswith("fenceline.faults.")
     }
 
 
 def test_no_shipped_profile_selects_a_seeded_defect():
-    defects = {name for name in FAULTS if not chaos_samples(FAULTS[name])}
+    defects = {name for name in FAULTS if hasattr(FAULTS[name], "not_in_chaos")}
     assert {"fence-device-lies", "fencing-off", "vip-stranger", "manual-fencing"} <= defects
     for name in SHIPPED:
         assert not defects & set(load_profile(name).weights())

@@ -16,11 +16,14 @@
 from __future__ import annotations
 
 import hashlib
+import itertools
+import json
+import math
 from collections.abc import Callable, Sequence
 from pathlib import Path
-from typing import Protocol
+from typing import Annotated, Protocol
 
-from pydantic import Field, ValidationError, field_validator
+from pydantic import Field, JsonValue, ValidationError, field_validator, model_validator
 from pydantic_core import to_json
 
 from fenceline.chaos.profile import check_weight
@@ -31,6 +34,9 @@ from fenceline.machines import drivers
 from fenceline.model.documents import errors_text, read_mapping
 from fenceline.model.strict import Strict
 from fenceline.model.units import Duration, Size
+
+#: Each variation of a topology is loaded and checked before a campaign starts.
+_MAX_VARIATIONS = 256
 
 
 class PlanError(FencelineError):
@@ -66,6 +72,11 @@ class Plan(Strict):
 
     topologies: tuple[str, ...] = Field(min_length=1)
     profiles: dict[str, float] = Field(default_factory=lambda: {"everything": 1.0}, min_length=1)
+    vary: dict[str, dict[str, Annotated[list[JsonValue], Field(min_length=1)]]] = Field(
+        default_factory=dict,
+        exclude_if=lambda vary: not vary,
+        description="by topology and setting, the values among which the seed chooses for each block",
+    )
     time: Duration = Field(8 * 3600.0, gt=0, description="of the episodes and the triage together")
     triage: float = Field(0.25, ge=0, lt=1, description="the share of the time that is kept for triage")
     length: Duration = Field(60.0, gt=0, le=3600, description="of one episode")
@@ -103,6 +114,20 @@ class Plan(Strict):
         if not any(weight > 0 for weight in weights.values()):
             raise ValueError("give at least one profile a weight above 0")
         return weights
+
+    @model_validator(mode="after")
+    def _check_vary(self) -> Plan:
+        for name, values in self.vary.items():
+            if name not in self.topologies:
+                raise ValueError(f"vary: {name!r} is none of the plan's topologies, {', '.join(self.topologies)}")
+            if math.prod(map(len, values.values())) > _MAX_VARIATIONS:
+                raise ValueError(f"vary.{name}: more than {_MAX_VARIATIONS} combinations; list fewer values")
+        return self
+
+    def variations(self, topology: str) -> list[tuple[str, ...]]:
+        """Return each combination of the values in ``vary``, as PATH=VALUE. Without any, there is one empty one."""
+        vary = self.vary.get(topology, {})
+        return list(itertools.product(*([f"{path}={json.dumps(value)}" for value in vary[path]] for path in vary)))
 
     @property
     def key(self) -> str:

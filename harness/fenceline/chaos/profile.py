@@ -25,7 +25,6 @@ from pydantic_core import to_json
 from fenceline.core.errors import FencelineError
 from fenceline.faults import FAULTS
 from fenceline.faults.base import family_of
-from fenceline.faults.samples import chaos_samples
 from fenceline.model.documents import errors_text, read_mapping
 from fenceline.model.strict import Strict
 from fenceline.model.units import Duration
@@ -71,7 +70,10 @@ class Profile(Strict):
     )
     faults: dict[str, Weight] = Field(default_factory=dict, description="weights of single faults; 0 excludes one")
     max_active: int = Field(2, ge=1, le=8, description="the maximum number of active faults")
-    duration: tuple[Duration, Duration] = Field((2.0, 30.0), description="the range of a fault's duration, in seconds")
+    duration: tuple[Duration, Duration] = Field(
+        (2.0, 30.0),
+        description="the range of a fault's duration; unless it is stated, half follow the cluster's timeouts",
+    )
     interval: tuple[Duration, Duration] = Field(
         (4.0, 20.0), description="the range of the time from one injection to the next, in seconds"
     )
@@ -113,12 +115,12 @@ class Profile(Strict):
     def weights(self) -> dict[str, float]:
         """Return the positive weights of the faults, by name.
 
-        A fault with empty ``chaos_samples`` gets no share of its family's weight. It counts only if ``faults``
+        A fault that is ``not_in_chaos`` gets no share of its family's weight. It counts only if ``faults``
         names it.
         """
         faults_by_family: dict[str, list[str]] = {}
         for name in FAULTS:
-            if chaos_samples(FAULTS[name]):
+            if not hasattr(FAULTS[name], "not_in_chaos"):
                 faults_by_family.setdefault(family(name), []).append(name)
         weights = {
             name: self.families.get(family_name, 0) / len(names)

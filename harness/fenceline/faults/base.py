@@ -74,8 +74,8 @@ class Fault(Protocol):
         undo_scripts, change: How an attached node undoes it by itself (``fenceline.faults.cluster_handle``).
         affected_part: The part of its targets that it affects, if not the whole machine: "fencing device".
         samples: Example parameters for the impact reference (``fenceline.faults.samples``).
-        chaos_samples: The samples that chaos campaigns use; the default is ``samples``. Set it to () for a fault
-            under which no cluster can hold its invariants.
+        not_in_chaos: Why chaos generates it only for a profile that names it, if that is so.
+        chaos_exclusion(topology): Why chaos never generates it with these parameters; otherwise None.
         on_serving_node: True if chaos campaigns must inject it on the node that currently runs the service, because
             it has no effect elsewhere. False if they must never do so.
     """

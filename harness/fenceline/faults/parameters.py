@@ -24,7 +24,7 @@ from fenceline.model.storage import storage_kinds_in
 from fenceline.model.strict import single_line
 from fenceline.model.topology import Topology
 from fenceline.model.units import parse_duration
-from fenceline.stacks.capabilities import stack_daemons
+from fenceline.stacks.capabilities import components, stack_daemons
 
 
 class ParameterType:
@@ -283,6 +283,7 @@ NODE = Entity("node", lambda topology: topology.nodes, "a node of the cluster", 
 NETWORK = Entity("network", lambda topology: topology.networks, "a network of the topology", placeholder_kind="network")
 SERVICE = Entity("service", lambda topology: topology.services, "a service of the topology")
 DAEMON = Entity("daemon", stack_daemons, _describe_daemons)
+COMPONENT = Entity("component", components, "a systemd unit of the cluster software")
 LUN = Entity("LUN", _disk_lister("lun"), "a LUN of storage.iscsi")
 DRBD_RESOURCE = Entity("DRBD resource", _disk_lister("drbd"), "a resource of storage.drbd")
 PINGED = Entity(

@@ -149,6 +149,12 @@ def _is_offered(role_map: RoleMap, need: str) -> bool:
 
 def fault_from_sample(role_map: RoleMap, name: str, sample: str) -> Any | None:
     """Create the named fault from a sample, or return None if the topology does not support it."""
+    fault = unchecked_fault(role_map, name, sample)
+    return fault if fault and incompatibility(fault, role_map.topology) is None else None
+
+
+def unchecked_fault(role_map: RoleMap, name: str, sample: str) -> Any | None:
+    """Create the named fault from a sample, or return None if the topology lacks its roles or its requirement."""
     text, _, need = sample.partition("?")
     if need and not _is_offered(role_map, need):
         return None
@@ -159,10 +165,4 @@ def fault_from_sample(role_map: RoleMap, name: str, sample: str) -> Any | None:
     parameters = dict(assignment.split("=", 1) for assignment in assignments)
     if "networks" in parameters:  # one network may carry both the heartbeats and the service
         parameters["networks"] = ",".join(dict.fromkeys(parameters["networks"].split(",")))
-    fault = make_fault(name, **parameters)
-    return fault if incompatibility(fault, role_map.topology) is None else None
-
-
-def chaos_samples(cls: type) -> tuple[str, ...]:
-    """Return the samples that chaos campaigns use for a fault class: its ``chaos_samples``, or else all its samples."""
-    return vars(cls)["chaos_samples"] if "chaos_samples" in vars(cls) else samples(cls)
+    return make_fault(name, **parameters)

@@ -353,6 +353,10 @@ class StackModel(Strict):
         """Return the least time in seconds after which the stack gives up an operation on a service."""
         return self.action_timeout_s / 2
 
+    def timeouts_s(self, topology: TopologyView) -> tuple[float, ...]:
+        """Return the timeouts in seconds at which the stack's reaction to a fault changes."""
+        return self.member_timeout_s, self.notice_s
+
     def monitor_s(self, topology: TopologyView, service: str) -> float:
         """Return the longest time in seconds that the stack's monitoring takes to notice a failure of ``service``."""
         return self.notice_s

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import inspect
 import itertools
 import os
 import subprocess
@@ -18,7 +17,7 @@ from fenceline.chaos.profile import Profile, known_profiles, load_profile
 from fenceline.chaos.random_stream import RandomStream
 from fenceline.chaos.schedule import ACTIVE_NODE_NOW, Action, check_schedule, dump_schedule, parse_schedule, topology_of
 from fenceline.core.errors import FaultError
-from fenceline.faults import FAULTS, make_fault
+from fenceline.faults import make_fault
 from fenceline.model.impact import Impact
 from fenceline.model.load import known_topologies, load_topology, load_with_overrides
 from fenceline.model.survivability import exemption_reason
@@ -292,16 +291,6 @@ def test_a_kernel_service_is_never_stopped_by_a_signal():
     generator = ScheduleGenerator(load_topology("ha-nfs"), load_profile("everything"))
     generated = {action.fault for seed in range(200) for action in generator.generate(seed, 120).actions}
     assert "service-kill" in generated and "service-hang" not in generated
-
-
-def test_a_fault_that_is_never_generated_has_a_comment_with_the_reason():
-    unexplained = [
-        name
-        for name in FAULTS
-        if getattr(FAULTS.get(name), "chaos_samples", None) == ()
-        and "# Excluded from chaos: " not in inspect.getsource(FAULTS.get(name))
-    ]
-    assert unexplained == []
 
 
 @pytest.mark.parametrize("fault", ["service-hang", "service-kill"])

@@ -13,6 +13,7 @@ import pytest
 
 from fenceline.core.errors import FaultError
 from fenceline.faults import make_fault
+from fenceline.faults.compatibility import incompatibility
 from fenceline.faults.process import resource_agent
 from fenceline.machines.protocol import Power
 from fenceline.model.impact import Impact
@@ -327,13 +328,14 @@ def test_component_that_keeps_running_is_unconfirmed(cluster):
     ("topology", "component", "words"),
     [
         ("web-iscsi", "heartbeat", "there are corosync, pacemaker"),
-        ("web-nfs-heartbeat", "heartbeat", "there is only one"),
+        ("web-nfs-heartbeat", "heartbeat", "there are none"),
     ],
 )
-def test_unknown_component_is_refused(cluster, topology, component, words):
-    cluster.topology = load_topology(topology)
-    with pytest.raises(FaultError, match=words):
-        make_fault("component-stop", node=NODE, component=component).inject(cluster)
+def test_unknown_component_is_refused(topology, component, words):
+    assert words in incompatibility(
+        make_fault("component-stop", node=load_topology(topology).cluster_nodes[0], component=component),
+        load_topology(topology),
+    )
 
 
 def test_impact_of_a_stopped_component(web):

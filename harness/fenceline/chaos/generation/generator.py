@@ -15,6 +15,14 @@ from importlib.metadata import version
 from typing import Any
 
 from fenceline.chaos.generation.moments import DELAYS_S, failover_moments
+from fenceline.chaos.generation.parameters import (
+    SHARE_NEAR_TIMEOUT,
+    alternatives,
+    near_timeout_s,
+    timeouts_s,
+    varied,
+    with_parameter,
+)
 from fenceline.chaos.generation.survivability import Footprint, Survivability
 from fenceline.chaos.profile import Profile, family
 from fenceline.chaos.random_stream import RandomStream
@@ -33,8 +41,8 @@ from fenceline.core.errors import FaultError, FencelineError
 from fenceline.faults import FAULTS, duration_of, make_fault
 from fenceline.faults.claims import OneShot, claims_of
 from fenceline.faults.compatibility import incompatibility
-from fenceline.faults.parameters import NODE, Count, NameList, Number, types_of
-from fenceline.faults.samples import RoleMap, chaos_samples, fault_from_sample
+from fenceline.faults.parameters import NODE, NameList, types_of
+from fenceline.faults.samples import RoleMap, samples, unchecked_fault
 from fenceline.model.topology import Topology
 from fenceline.scenario.roles import assign_roles
 
@@ -42,8 +50,8 @@ from fenceline.scenario.roles import assign_roles
 _MAX_ATTEMPTS = 8
 #: The first action comes by this time.
 _MAX_FIRST_S = 2.0
-#: A numeric parameter is its value in one of the fault's samples (example parameters) times one of these.
-_SCALE_FACTORS = (0.5, 1.0, 1.0, 2.0)
+#: An episode draws from this many faults, so that they recur and meet each other. See Groce et al., "Swarm Testing".
+_SWARM_SIZES = (1.5, 16.0)
 #: Among the faults of a topology's limits, this stands for any that keep running members from hearing each other.
 _SPLIT = "split"
 #: The basic scenarios, one for each defence of a cluster. Each maps its faults to a sample of their parameters.
@@ -72,6 +80,7 @@ class ScheduleGenerator:
         title: The profile's name, for the schedule.
         changes: Overrides that were applied to the topology, for the schedule.
         topology_name: The name or path by which a schedule refers to the topology. The default is its own name.
+        variations: (topology, changes) for each variation of the topology that an ``episode`` may use instead.
 
     Raises:
         ScheduleError: If the topology has no such service.
@@ -86,6 +95,7 @@ class ScheduleGenerator:
         title: str = "",
         changes: dict[str, Any] | None = None,
         topology_name: str | None = None,
+        variations: Sequence[tuple[Topology, dict[str, Any] | None]] = (),
     ) -> None:
         self.topology, self.profile, self.topology_name = topology, profile, topology_name or topology.name
         self.service = service_of(topology, service)
@@ -97,14 +107,13 @@ class ScheduleGenerator:
             raise FaultError(f"limits of the topology {topology.name}: {FAULTS.unknown_message(name)}")
         self._step_writer = StepWriter(topology, self.service)
         self._moments = failover_moments(topology, self.service)
-        self._sample_faults: dict[tuple[str, str, tuple[str, ...]], Any] = {}
+        self._timeouts_s = timeouts_s(topology, self.service)
+        self._variations = variations or [(topology, changes)]
+        self._generators: dict[str, ScheduleGenerator] = {}
         self._impact_cache: dict[str, tuple[tuple, frozenset]] = {}
-        node_order = topology.preferred_nodes(self.service)
-        weights = {
-            name: weight
-            for name, weight in profile.weights().items()
-            if any(self._sample_fault(name, sample, node_order) is not None for sample in chaos_samples(FAULTS[name]))
-        }
+        self._role_map = RoleMap(topology, topology.preferred_nodes(self.service), self.service)
+        self._samples = {name: self._usable_samples(name) for name in profile.weights()}
+        weights = {name: weight for name, weight in profile.weights().items() if self._samples[name]}
         if not weights:
             raise FaultError(f"no fault of the profile {title or 'given'} applies to the topology {topology.name}")
         self.names, self._weights = list(weights), list(weights.values())
@@ -112,24 +121,25 @@ class ScheduleGenerator:
     def episode(self, seed: int, boot_seed: int, length_s: float, driver: str) -> Schedule:
         """Return the schedule of an episode whose cluster is built for it, and forms with ``boot_seed``.
 
-        Unless the topology states its hardware, half of the boot seeds get virtual machines. A node that is back before
-        the others have reacted finds other defects than a slow one.
+        That seed also chooses the variation. Unless the topology states its hardware, half of the seeds get virtual
+        machines. A node that is back before the others have reacted finds other defects than a slow one.
         """
-        is_stated = "hardware" in self.topology.model_fields_set
-        is_virtual = not is_stated and RandomStream(boot_seed, "hardware").happens(0.5)
-        return (
-            (self._on_virtual_machines if is_virtual else self).generate(seed, length_s, driver).booted_with(boot_seed)
-        )
-
-    @cached_property
-    def _on_virtual_machines(self) -> ScheduleGenerator:
-        hardware = {"hardware": "virtual-machine"}
-        topology, changes = self.topology.model_copy(update=hardware), (self.changes or {}) | hardware
-        return ScheduleGenerator(topology, self.profile, self.service, self.title, changes, self.topology_name)
+        topology, changes = RandomStream(boot_seed, "variation").choice(self._variations)
+        if "hardware" not in topology.model_fields_set and RandomStream(boot_seed, "hardware").happens(0.5):
+            hardware = {"hardware": "virtual-machine"}
+            topology, changes = topology.model_copy(update=hardware), (changes or {}) | hardware
+        if (key := str(changes)) not in self._generators:
+            self._generators[key] = ScheduleGenerator(
+                topology, self.profile, self.service, self.title, changes, self.topology_name
+            )
+        return self._generators[key].generate(seed, length_s, driver).booted_with(boot_seed)
 
     def generate(self, seed: int, length_s: float, driver: str = "auto") -> Schedule:
         """Return a schedule of ``length_s`` seconds."""
-        actions = self._actions(RandomStream(seed, self._key, self.profile.key, "schedule"), length_s)
+        stream = RandomStream(seed, self._key, self.profile.key, "schedule")
+        # The profile may allow none of a swarm's faults.
+        attempts = (self._actions(stream, self._swarm(stream), length_s) for _ in range(_MAX_ATTEMPTS))
+        actions = next(filter(None, attempts), [])
         return Schedule(
             fenceline=self._version,
             topology=self.topology_name,
@@ -149,10 +159,11 @@ class ScheduleGenerator:
     def basic_scenarios(self) -> dict[int, tuple[Action, ...]]:
         """The actions of those basic scenarios that the topology and the profile allow, by their number."""
         scenarios: dict[int, tuple[Action, ...]] = {}
-        order = self.topology.preferred_nodes(self.service)
-        for number, samples in enumerate(_BASIC_FAULTS):
-            faults = [name in self.names and self._sample_fault(name, text, order) for name, text in samples.items()]
-            if all(faults):
+        for number, texts in enumerate(_BASIC_FAULTS):
+            faults = [
+                name in self.names and unchecked_fault(self._role_map, name, text) for name, text in texts.items()
+            ]
+            if all(map(self._is_allowed, faults)):
                 actions = tuple(self._basic_action(fault, step) for step, fault in enumerate(faults))
                 *earlier, last = (self.footprint(action, math.inf) for action in actions)
                 if self._is_compatible(last, earlier) and actions not in scenarios.values():
@@ -168,7 +179,11 @@ class ScheduleGenerator:
 
     # Choosing actions.
 
-    def _actions(self, stream: RandomStream, length_s: float) -> list[Action]:
+    def _swarm(self, stream: RandomStream) -> list[str]:
+        """Return the faults from which one episode draws. They are chosen by their weights, and may repeat."""
+        return [stream.weighted_choice(self.names, self._weights) for _ in range(round(stream.between(*_SWARM_SIZES)))]
+
+    def _actions(self, stream: RandomStream, swarm: Sequence[str], length_s: float) -> list[Action]:
         """Return the actions in the order of their times. An anchored one follows the action generated before it."""
         actions: list[Action] = []
         footprints: list[Footprint] = []
@@ -177,7 +192,7 @@ class ScheduleGenerator:
             now_s = (self.profile.interval[0] + length_s) / 2
         while now_s < length_s:
             for _ in range(_MAX_ATTEMPTS):
-                candidate = self._candidate(stream, not actions, now_s, length_s)
+                candidate = self._candidate(stream, stream.choice(swarm), not actions, now_s, length_s)
                 if candidate is not None and self._is_compatible(candidate[1], footprints):
                     actions.append(candidate[0])
                     footprints.append(candidate[1])
@@ -192,21 +207,17 @@ class ScheduleGenerator:
         return {"at": now_s}
 
     def _candidate(
-        self, stream: RandomStream, is_first: bool, now_s: float, length_s: float
+        self, stream: RandomStream, name: str, is_first: bool, now_s: float, length_s: float
     ) -> tuple[Action, Footprint] | None:
-        """Return a random next action, or None if the chosen fault does not apply."""
-        name = stream.weighted_choice(self.names, self._weights)
-        node_order = tuple(stream.shuffled(self.topology.preferred_nodes(self.service)))
-        sample = stream.choice(chaos_samples(FAULTS[name]))
-        fault = self._sample_fault(name, sample, node_order)
+        """Return a random next action with the fault ``name``, or None if its parameters do not apply."""
+        fault = self.random_fault(stream, name)
         if fault is None or (is_first and self._is_ineffective_at_start(fault)):
             return None
-        fault = self._varied(stream, fault)
         ends_by_itself = duration_of(fault) is not None
         timing = self._choose_timing(stream, is_first, now_s)
-        seconds = min(stream.between(*self.profile.duration), round(max(1.0, length_s - timing.get("at", now_s)), 1))
+        seconds = self._duration_s(stream, round(max(1.0, length_s - timing.get("at", now_s)), 1))
         if ends_by_itself:
-            fault = _with_parameter(fault, "seconds", seconds) or fault
+            fault = with_parameter(fault, "seconds", seconds) or fault
         stays_active = (
             not (duration_of(fault) or isinstance(fault, OneShot))
             and self.profile.share_unhealed
@@ -231,7 +242,7 @@ class ScheduleGenerator:
                 }
             )
             is_retargeted = ACTIVE_NODE_NOW in parameters.values()
-            if is_retargeted and any(incompatibility(variant, self.topology) for variant in self._faults(action)):
+            if is_retargeted and not all(map(self._is_allowed, self._faults(action))):
                 return None
             return action, self.footprint(action, length_s)
         except FencelineError:
@@ -257,30 +268,40 @@ class ScheduleGenerator:
                 parameters[parameter.name] = _tuples_to_lists(value)
         return parameters
 
-    def _sample_fault(self, name: str, sample: str, order: tuple[str, ...]) -> Any:
-        key = name, sample, order
-        if key not in self._sample_faults:
-            fault = fault_from_sample(RoleMap(self.topology, order, self.service), name, sample)
-            is_elsewhere = fault and fault.targets and set(fault.targets).isdisjoint(self.topology.service_nodes)
-            disturbs_service = fault and fault.impact(self.topology).disturbed  # it hits the service from there
-            is_limit = name in self._limits and (not is_elsewhere or disturbs_service)
-            self._sample_faults[key] = None if is_limit else fault
-        return self._sample_faults[key]
+    def random_fault(self, stream: RandomStream, name: str) -> Any | None:
+        """Return the fault ``name`` with random parameters, or None if no attempt gave any that chaos may use."""
+        role_map = replace(self._role_map, node_order=tuple(stream.shuffled(self._role_map.node_order)))
+        for _ in range(_MAX_ATTEMPTS):
+            sample = unchecked_fault(role_map, name, stream.choice(self._samples[name]))
+            if self._is_allowed(fault := sample and varied(stream, sample, self.topology, self._timeouts_s)):
+                return fault
+        return None
 
-    def _varied(self, stream: RandomStream, fault: Any) -> Any:
-        """Return ``fault`` with random scaling of the numbers that its Gherkin steps can state, except counts."""
-        step_parameters = {
-            parameter
-            for step_text in getattr(fault, "inject_steps", ())
-            for kind in step_text.texts
-            for parameter, _ in step_text.placeholders(kind)
-        }
-        for name, kind in types_of(type(fault)).items():
-            if not isinstance(kind, Number) or isinstance(kind, Count) or name not in step_parameters:
-                continue
-            value = _rounded(getattr(fault, name) * stream.choice(_SCALE_FACTORS))
-            fault = _with_parameter(fault, name, value) or fault
-        return fault
+    def _duration_s(self, stream: RandomStream, limit_s: float) -> float:
+        follows_timeout = "duration" not in self.profile.model_fields_set and stream.happens(SHARE_NEAR_TIMEOUT)
+        near_s = near_timeout_s(stream, self._timeouts_s, limit_s) if follows_timeout else None
+        return near_s or min(stream.between(*self.profile.duration), limit_s)
+
+    def _usable_samples(self, name: str) -> list[str]:
+        """Return the samples of the fault ``name`` that apply, if need be with another daemon, disk or choice."""
+        faults = {sample: unchecked_fault(self._role_map, name, sample) for sample in samples(FAULTS[name])}
+        return [
+            sample
+            for sample, fault in faults.items()
+            if fault and any(map(self._is_allowed, alternatives(fault, self.topology)))
+        ]
+
+    def _is_allowed(self, fault: Any) -> bool:
+        """Return whether ``fault`` applies to the topology, and neither its class nor a limit excludes it."""
+        topology = self.topology
+        if not fault or incompatibility(fault, topology):
+            return False
+        if hasattr(fault, "chaos_exclusion") and fault.chaos_exclusion(topology):
+            return False
+        if fault.name not in self._limits:
+            return True
+        is_elsewhere = fault.targets and set(fault.targets).isdisjoint(topology.service_nodes)
+        return bool(is_elsewhere) and not fault.impact(topology).disturbed  # it may hit the service from there
 
     def _retargeted_to_active_node(self, parameters: dict[str, Any], cls: type) -> dict[str, Any]:
         """Return ``parameters`` with the target replaced by "the node that serves now", where that is possible."""
@@ -382,20 +403,6 @@ def _without_idle_start(actions: Sequence[Action]) -> list[Action]:
         action if action.at is None else action.model_copy(update={"at": round(action.at - idle_s, 1)})
         for action in actions
     ]
-
-
-def _rounded(value: float) -> float:
-    """Round ``value`` to three significant digits."""
-    return float(f"{value:.3g}")
-
-
-def _with_parameter(fault: Any, name: str, value: Any) -> Any | None:
-    """Return ``fault`` with another value for the parameter ``name``, or None if that value is invalid."""
-    try:
-        parsed = types_of(type(fault))[name].parse(value)
-        return replace(fault, **{name: parsed})
-    except (KeyError, ValueError, FencelineError):
-        return None
 
 
 def _tuples_to_lists(value: Any) -> Any:

@@ -1,5 +1,4 @@
 description: What administrators do all day, standby, moves, restarts, changes, with a fault thrown in.
 mode: maintenance
 families: {administration: 10, node: 1, network: 1, process and cpu: 0.5}
-duration: [4s, 30s]
 interval: [5s, 25s]

@@ -2,5 +2,4 @@ description: Fencing devices are dead, slow and refuse, while nodes are lost; sa
 mode: any
 families: {fencing: 5, node: 3}
 faults: {network-cut: 1.5, partition: 1, agent-fails: 1, daemon-kill: 0.5}
-duration: [5s, 40s]
 share_during_failover: 0.4

@@ -15,6 +15,7 @@ from collections.abc import Callable, Sequence
 from dataclasses import replace
 from datetime import UTC, datetime
 from pathlib import Path
+from typing import Any
 
 from fenceline.chaos.campaign import Campaign
 from fenceline.chaos.campaign_store import STORE_FILE, CampaignStore, Episode
@@ -57,7 +58,9 @@ from fenceline.core.project import Project, current_project
 from fenceline.diagnosis.result_text import violations
 from fenceline.diagnosis.run_record import load_run_record
 from fenceline.model.documents import parse_yaml
-from fenceline.model.load import name_for_schedules
+from fenceline.model.load import load_with_overrides, name_for_schedules
+from fenceline.model.topology import Topology
+from fenceline.model.variation import varied_changes
 from fenceline.replay.saved_run import trusted_test
 from fenceline.report.allure_html import RESULTS
 from fenceline.report.explanation.commands import pytest_options
@@ -272,12 +275,19 @@ def _generators(plan: Plan, project: Project) -> Callable[[str, str], ScheduleGe
     """
 
     @functools.cache
+    def variations_of(topology: str) -> list[tuple[Topology, dict[str, Any] | None]]:
+        folders = project.topologies
+        overrides = [varied_changes(topology, folders, None, each) for each in plan.variations(topology) if each]
+        return [(load_with_overrides(topology, folders, each, f"vary.{topology}"), each) for each in overrides]
+
+    @functools.cache
     def generator_for(topology: str, profile: str) -> ScheduleGenerator:
         return ScheduleGenerator(
             provisioned_topology(topology),
             load_profile(profile, profile_folders(project)),
             title=profile,
             topology_name=name_for_schedules(topology, project.topologies),
+            variations=variations_of(topology),
         )
 
     for topology in plan.topologies:

@@ -16,12 +16,11 @@ from fenceline.faults.base import OnCluster, OnNode, fault
 from fenceline.faults.boot import wait_until_booted
 from fenceline.faults.claims import Claim, UnitOf, guest_claim, software_units
 from fenceline.faults.node import lost_power_since
-from fenceline.faults.parameters import Choice, Count, Nodes, Seconds, Text
+from fenceline.faults.parameters import COMPONENT, Choice, Count, Nodes, Seconds
 from fenceline.faults.step_text import StepText, all_members, single_node
 from fenceline.model import common_impacts
 from fenceline.model.impact import Impact
 from fenceline.stacks.attached import AttachedStack
-from fenceline.stacks.capabilities import components
 
 if TYPE_CHECKING:
     from fenceline.faults.cluster_handle import ClusterHandle
@@ -231,7 +230,7 @@ class ComponentStop(OnNode, _SoftwareFault):
     the other components keep running.
     """
 
-    component: Annotated[str, Text("a systemd unit of the cluster software")] = "pacemaker"
+    component: Annotated[str, COMPONENT] = "pacemaker"
     how: Annotated[str, Choice(("stop", "kill")), "how the component ends"] = "stop"
     name: ClassVar[str] = "component-stop"
     # Example parameters. The text after "?" is what a topology must have for the example to apply.
@@ -263,14 +262,6 @@ class ComponentStop(OnNode, _SoftwareFault):
     def _stopped_units(self, topology: Topology) -> list[UnitOf]:
         return [UnitOf(self.node, self.component)]
 
-    def _check_component(self, cluster: ClusterHandle) -> None:
-        known = components(cluster.topology)
-        if self.component not in known:
-            raise FaultError(
-                f"no component {self.component!r} in a {cluster.stack.name} cluster; there "
-                f"{'are ' + ', '.join(known) if known else 'is only one'}"
-            )
-
     def _pattern(self, cluster: ClusterHandle) -> str:
         """Return a ``pgrep -x`` pattern for the component's processes."""
         processes = [
@@ -281,7 +272,6 @@ class ComponentStop(OnNode, _SoftwareFault):
         return "|".join(processes) or self.component
 
     def inject(self, cluster: ClusterHandle) -> None:
-        self._check_component(cluster)
         unit = self.component
         if self.how == "kill":
             # Mask the unit, or systemd would restart it immediately.

@@ -164,12 +164,14 @@ class ConfigChange(OnCluster):
     key: Annotated[str, Text("a property of the cluster")] = "cluster-recheck-interval"
     value: Annotated[str, Text("its new value")] = "73s"
     name: ClassVar[str] = "config-change"
-    chaos_samples: ClassVar[tuple[str, ...]] = ("",)  # chaos campaigns use only the default key and value
     samples: ClassVar[tuple[str, ...]] = ("", "key=maintenance-mode value=true", "key=stonith-enabled value=false")
     needs: ClassVar[tuple[str, ...]] = ("configuration",)
     inject_steps: ClassVar[tuple[StepText, ...]] = (
         StepText("the property <key> of the cluster is changed to <value>"),
     )
+
+    def chaos_exclusion(self, topology: Topology) -> str | None:
+        return None if self == ConfigChange() else "another property may switch off what the invariants rely on"
 
     def claims(self, topology: Topology) -> frozenset[Claim]:
         return frozenset({Claim(f"the property {self.key}")})
@@ -390,8 +392,7 @@ class FencingOff(_ClusterProperty):
     """Disables fencing in the cluster's configuration (``stonith-enabled=false``)."""
 
     name: ClassVar[str] = "fencing-off"
-    # Excluded from chaos: without fencing no cluster can guarantee a single mount and a single writer.
-    chaos_samples: ClassVar[tuple[str, ...]] = ()
+    not_in_chaos: ClassVar[str] = "without fencing no cluster can guarantee a single mount and a single writer"
     needs: ClassVar[tuple[str, ...]] = ("fencing", "fencing switch")
     inject_steps: ClassVar[tuple[StepText, ...]] = (StepText("fencing is switched off in the cluster's configuration"),)
     property_name: ClassVar[str] = "stonith-enabled"
@@ -407,8 +408,7 @@ class ManualFencing(OneShot, OnNode):
 
     by: Annotated[Node, "the member that receives the confirmation"]
     name: ClassVar[str] = "manual-fencing"
-    # Excluded from chaos: confirming a node that is still on violates every invariant that fencing protects.
-    chaos_samples: ClassVar[tuple[str, ...]] = ()
+    not_in_chaos: ClassVar[str] = "confirming a node that is still on violates every invariant that fencing protects"
     needs: ClassVar[tuple[str, ...]] = ("fencing by hand",)
     inject_steps: ClassVar[tuple[StepText, ...]] = (StepText("the operator tells <by> by hand that <node> is off"),)
 

@@ -46,8 +46,7 @@ class CorosyncReload(OnCluster):
     missed_by: Annotated[tuple[str, ...], NameList(NODE, min_length=0), "members that are down meanwhile"] = ()
     name: ClassVar[str] = "corosync-reload"
     samples: ClassVar[tuple[str, ...]] = ("", "key=totem.config_version value=2 missed_by={standby}")
-    # Excluded from chaos: it must know which members are down when it is injected.
-    chaos_samples: ClassVar[tuple[str, ...]] = ()
+    not_in_chaos: ClassVar[str] = "it must know which members are down when it is injected"
     needs: ClassVar[tuple[str, ...]] = ("corosync.conf",)
     inject_steps: ClassVar[tuple[StepText, ...]] = (
         StepText("<key> is set to <value> in corosync.conf, which is reloaded", missed_by=_members_that_are_down),

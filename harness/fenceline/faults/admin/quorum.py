@@ -135,8 +135,9 @@ class ExpectedVotes(OnCluster):
         "the new value (Corosync refuses some values that would leave the members without a majority)",
     ]
     name: ClassVar[str] = "expected-votes"
-    # Excluded from chaos: it redefines quorum, so the topology no longer says which partition must run the services.
-    chaos_samples: ClassVar[tuple[str, ...]] = ()
+    not_in_chaos: ClassVar[str] = (
+        "it redefines quorum, so the topology no longer says which partition must run the services"
+    )
     samples: ClassVar[tuple[str, ...]] = ("votes=5",)
     needs: ClassVar[tuple[str, ...]] = ("quorum",)
     inject_steps: ClassVar[tuple[StepText, ...]] = (StepText("the cluster is told to expect <votes> votes"),)

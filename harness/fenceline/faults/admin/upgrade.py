@@ -43,8 +43,7 @@ class Upgrade(Shutdown):
     needs: ClassVar[tuple[str, ...]] = ("upgrade",)
     restarts_machine: ClassVar[bool] = True
     replaces_system: ClassVar[bool] = True
-    # Excluded from chaos: a node can be upgraded only once, and healing does not undo it.
-    chaos_samples: ClassVar[tuple[str, ...]] = ()
+    not_in_chaos: ClassVar[str] = "a node can be upgraded only once, and healing does not undo it"
 
     def confirm(self, cluster: ClusterHandle, since_ns: int) -> dict[str, Any]:
         shutdown_evidence = super().confirm(cluster, since_ns)
@@ -115,8 +114,7 @@ class PackageUpgrade(OnNode):
     inject_steps: ClassVar[tuple[StepText, ...]] = (
         StepText("the package <package> is upgraded on <node>, which goes on meanwhile"),
     )
-    # Excluded from chaos: the upgrade is permanent, so the next episode would start with nodes that differ.
-    chaos_samples: ClassVar[tuple[str, ...]] = ()
+    not_in_chaos: ClassVar[str] = "the upgrade is permanent, so the next episode would start with nodes that differ"
 
     def impact(self, topology: Topology) -> Impact:
         return (

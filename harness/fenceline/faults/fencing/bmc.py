@@ -174,8 +174,7 @@ class FenceDeviceLies(_DeviceFault):
     """
 
     name: ClassVar[str] = "fence-device-lies"
-    # Excluded from chaos: every takeover trusts the fence device, so this fault causes double mounts.
-    chaos_samples: ClassVar[tuple[str, ...]] = ()
+    not_in_chaos: ClassVar[str] = "every takeover trusts the fence device, so this fault causes double mounts"
     inject_steps: ClassVar[tuple[StepText, ...]] = (
         StepText(
             'the fencing device of <node> begins to answer "off" without cutting power',
@@ -205,8 +204,7 @@ class FenceDeviceEarly(_DeviceFault):
 
     seconds: Annotated[float, Seconds(1, 120), "time between the answer and the action"] = 10.0
     name: ClassVar[str] = "fence-device-early"
-    # Excluded from chaos: until the power is really cut, a node that takes over is a second writer.
-    chaos_samples: ClassVar[tuple[str, ...]] = ()
+    not_in_chaos: ClassVar[str] = "until the power is really cut, a node that takes over is a second writer"
     inject_steps: ClassVar[tuple[StepText, ...]] = (
         StepText(
             'the fencing device of <node> begins to answer "off" <seconds> before it cuts the power',
@@ -273,8 +271,7 @@ class FenceDeviceGentle(_LatentDeviceFault):
 
     seconds: Annotated[float, Seconds(1, 600), "time that the node gets to shut down"] = 30.0
     name: ClassVar[str] = "fence-device-gentle"
-    # Excluded from chaos: this is a fixed property of a device, not an event.
-    chaos_samples: ClassVar[tuple[str, ...]] = ()
+    not_in_chaos: ClassVar[str] = "this is a fixed property of a device, not an event"
     inject_steps: ClassVar[tuple[StepText, ...]] = (
         StepText(
             "the fencing device of <node> begins to shut it down gently, and to cut its power after <seconds>",
@@ -296,8 +293,7 @@ class FenceDeviceOnNodeSupply(_LatentDeviceFault):
     """Makes the BMC of ``node`` share the node's power supply, so that it stops answering when the node loses power."""
 
     name: ClassVar[str] = "fence-device-on-node-supply"
-    # Excluded from chaos: this is a fixed property of the wiring, and has no effect until the power fails.
-    chaos_samples: ClassVar[tuple[str, ...]] = ()
+    not_in_chaos: ClassVar[str] = "this is a fixed property of the wiring, and has no effect until the power fails"
     inject_steps: ClassVar[tuple[StepText, ...]] = (
         StepText(
             "the fencing device of <node> is plugged into the power supply of its node",
@@ -353,8 +349,7 @@ class FenceDeviceWrongNode(_DeviceFault):
 
     other: Annotated[Node, "the node that is switched off instead"]
     name: ClassVar[str] = "fence-device-wrong-node"
-    # Excluded from chaos: the target keeps running while it counts as fenced, which causes double mounts.
-    chaos_samples: ClassVar[tuple[str, ...]] = ()
+    not_in_chaos: ClassVar[str] = "the target keeps running while it counts as fenced, which causes double mounts"
     inject_steps: ClassVar[tuple[StepText, ...]] = (
         StepText(
             "the fencing device of <node> is rewired to the power of <other>",

@@ -58,9 +58,10 @@ class FenceWatchdogDead(GuestFault):
     """Keeps the watchdog of ``node`` from firing, even if SBD stops feeding it."""
 
     name: ClassVar[str] = "fence-watchdog-dead"
-    # Excluded from chaos: with SBD the other nodes rely on this watchdog alone, so the fault is equivalent to a fence
-    # device that reports false success.
-    chaos_samples: ClassVar[tuple[str, ...]] = ()
+    not_in_chaos: ClassVar[str] = (
+        "with SBD the other nodes rely on this watchdog alone, so the fault is equivalent to a fence device that "
+        "reports false success"
+    )
     inject_steps: ClassVar[tuple[StepText, ...]] = (
         StepText("the watchdog of <node> will not fire any more", given="the watchdog of <node> does not fire"),
     )

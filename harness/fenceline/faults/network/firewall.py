@@ -70,9 +70,6 @@ class Firewall(_FirewallFault):
         "node={active} networks={storage-net}",
         "node={active} networks={management-net}",
     )
-    # Chaos does not block clients from the service: the link is up and the service runs, so most clusters cannot detect
-    # it.
-    chaos_samples: ClassVar[tuple[str, ...]] = (samples[0], samples[1], samples[4])
     inject_steps: ClassVar[tuple[StepText, ...]] = (
         StepText("the firewall of <node> drops what comes from the <networks>"),
         StepText("the firewall of <node> rejects what comes from the <networks>", answer="reject"),
@@ -80,6 +77,10 @@ class Firewall(_FirewallFault):
         StepText("the firewall of <node> drops what comes from <peers> on the <networks>"),
     )
     heal_steps: ClassVar[tuple[StepText, ...]] = (StepText("the firewall of <node> is open again"),)
+
+    def chaos_exclusion(self, topology: Topology) -> str | None:
+        blocks_clients = "*" in self.peers and set(self.networks) & set(topology.networks_used_as("service"))
+        return "the link is up and the service runs, so most clusters cannot detect it" if blocks_clients else None
 
     def impact(self, topology: Topology) -> Impact:
         connected = topology.networks_of(self.node) if self.node in topology.nodes else ()
@@ -111,8 +112,7 @@ class PortBlocked(_FirewallFault):
     answer: Annotated[str, Choice(("drop", "reject")), "reject notifies the sender, drop does not"] = "drop"
     name: ClassVar[str] = "port-shut"
     samples: ClassVar[tuple[str, ...]] = ("node={active} service={service}", "node={standby} service={service}")
-    # Excluded from chaos: a cluster monitors its services locally, so it cannot detect this fault.
-    chaos_samples: ClassVar[tuple[str, ...]] = ()
+    not_in_chaos: ClassVar[str] = "a cluster monitors its services locally, so it cannot detect this fault"
     inject_steps: ClassVar[tuple[StepText, ...]] = (
         StepText("the firewall of <node> drops what is sent to the port of <service>"),
         StepText("the firewall of <node> rejects what is sent to the port of <service>", answer="reject"),

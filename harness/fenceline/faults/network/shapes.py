@@ -73,11 +73,11 @@ def bridge(nodes: Sequence[str], middle: str) -> Links:
     """Return the links between two halves that cannot reach each other, while ``middle`` reaches both.
 
     Raises:
-        ValueError: If there are fewer than three nodes.
+        ValueError: If there are fewer than three nodes, or ``middle`` is none of them.
     """
     others = [name for name in nodes if name != middle]
-    if len(others) < 2:
-        raise ValueError("a bridge needs three nodes or more")
+    if len(others) < 2 or middle not in nodes:
+        raise ValueError("a bridge needs three nodes or more, one of which is its middle")
     return groups(halves(others))
 
 

@@ -72,8 +72,7 @@ class VipConflict(_VipFault):
     """
 
     name: ClassVar[str] = "vip-stranger"
-    # Excluded from chaos: a second owner violates the invariant "single VIP owner", whatever the cluster does.
-    chaos_samples: ClassVar[tuple[str, ...]] = ()
+    not_in_chaos: ClassVar[str] = "it makes a second owner of the VIP, whatever the cluster does"
     # Example parameters (see fenceline.faults.samples). "?address" limits the sample to services with a VIP.
     samples: ClassVar[tuple[str, ...]] = ("service={service} ?address",)
     inject_steps: ClassVar[tuple[StepText, ...]] = (StepText("a foreign host answers for the VIP of <service>"),)
@@ -201,8 +200,7 @@ class GratuitousArpDrop(BridgeRule, _VipFault):
     """
 
     name: ClassVar[str] = "garp-drop"
-    # Excluded from chaos: it always violates the invariant "new owner announces itself".
-    chaos_samples: ClassVar[tuple[str, ...]] = ()
+    not_in_chaos: ClassVar[str] = "no new owner can announce itself then, whatever the cluster does"
     # "?" introduces a requirement on the topology.
     samples: ClassVar[tuple[str, ...]] = ("service={service} ?address",)
     inject_steps: ClassVar[tuple[StepText, ...]] = (StepText("gratuitous ARP for the VIP of <service> is dropped"),)

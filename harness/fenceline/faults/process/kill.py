@@ -67,8 +67,7 @@ class CpuLoad(Load):
     percent: Annotated[float, Number(10, 100, "%"), "share of the time in which each CPU is busy"] = 100.0
     seconds: Annotated[float, Seconds(3, 600), "duration of the load"] = 20.0
     name: ClassVar[str] = "cpu-load"
-    # Excluded from chaos: it costs the host a CPU while it lasts, and gives the cluster nothing to react to.
-    chaos_samples: ClassVar[tuple[str, ...]] = ()
+    not_in_chaos: ClassVar[str] = "it costs the host a CPU while it lasts, and gives the cluster nothing to react to"
     inject_steps: ClassVar[tuple[StepText, ...]] = (StepText("the CPU of <node> is <percent> % busy for <seconds>"),)
     heal_steps: ClassVar[tuple[StepText, ...]] = _HEAL_STEPS
 

@@ -159,8 +159,6 @@ class AgentFails(_AgentFault):
         "node={active} service={service} action=monitor",
         "node={standby} service={service} action=probe",
     )
-    # With Pacemaker's defaults, a monitor or probe that keeps failing always interrupts the service again and again.
-    chaos_samples: ClassVar[tuple[str, ...]] = samples[:2]
     inject_steps: ClassVar[tuple[StepText, ...]] = (
         StepText(
             "the <action:start|stop|monitor|probe> of <service> begins to fail on <node>",
@@ -168,6 +166,10 @@ class AgentFails(_AgentFault):
         ),
     )
     needs: ClassVar[tuple[str, ...]] = ("agent {service}",)
+
+    def chaos_exclusion(self, topology: Topology) -> str | None:
+        is_check = self.action in _CHECKS
+        return "a monitor or probe that keeps failing interrupts the service again and again" if is_check else None
 
     def incompatibility(self, topology: Topology) -> str | None:
         is_unchecked = self.action in _CHECKS and not topology.stack.manages_resources

@@ -233,8 +233,9 @@ class WriteCacheLies(_DiskFault):
     """
 
     name: ClassVar[str] = "write-cache-lies"
-    # Excluded from chaos: no cluster can prevent the loss of acknowledged writes when the storage host loses power.
-    chaos_samples: ClassVar[tuple[str, ...]] = ()
+    not_in_chaos: ClassVar[str] = (
+        "no cluster can prevent the loss of acknowledged writes when the storage host loses power"
+    )
     needs: ClassVar[tuple[str, ...]] = ("guest module dm-snapshot", "guest module brd")
     inject_steps: ClassVar[tuple[StepText, ...]] = (
         StepText(

@@ -233,8 +233,7 @@ class DrbdSplitBrain(_ReplicaFault):
     """
 
     name: ClassVar[str] = "drbd-split-brain"
-    # Excluded from chaos: healing discards one side of the split brain, which may include acknowledged writes.
-    chaos_samples: ClassVar[tuple[str, ...]] = ()
+    not_in_chaos: ClassVar[str] = "healing discards one side of the split brain, which may include acknowledged writes"
     samples: ClassVar[tuple[str, ...]] = ("node={standby} resource={drbd}",)
     inject_steps: ClassVar[tuple[StepText, ...]] = (StepText("a split brain of <resource> is forced on <node>"),)
 

@@ -141,8 +141,7 @@ class LunReserved(_ReservationFault):
     """
 
     name: ClassVar[str] = "lun-reserved"
-    # Excluded from chaos: it is only the precondition for losing a reservation.
-    chaos_samples: ClassVar[tuple[str, ...]] = ()
+    not_in_chaos: ClassVar[str] = "it is only the precondition for losing a reservation"
     inject_steps: ClassVar[tuple[StepText, ...]] = (StepText(given="the LUN <lun> is reserved for the cluster nodes"),)
 
     def claims(self, topology: Topology) -> frozenset[Claim]:
@@ -169,8 +168,7 @@ class ReservationLost(_ReservationFault):
     """
 
     name: ClassVar[str] = "reservation-lost"
-    # Excluded from chaos: if only the reservation keeps other nodes out, the cluster has no substitute for it.
-    chaos_samples: ClassVar[tuple[str, ...]] = ()
+    not_in_chaos: ClassVar[str] = "if only the reservation keeps other nodes out, the cluster has no substitute for it"
     inject_steps: ClassVar[tuple[StepText, ...]] = (StepText("the target loses the reservation of the LUN <lun>"),)
     heal_steps: ClassVar[tuple[StepText, ...]] = (StepText("the LUN <lun> is reserved again"),)
 

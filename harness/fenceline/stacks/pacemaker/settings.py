@@ -258,6 +258,9 @@ class PacemakerSettings(StackModel):
         timeouts = (options.get("timeout") for options in (self.operation_defaults, *stated))
         return min(MONITOR_TIMEOUT_S, *(_seconds(timeout, MONITOR_TIMEOUT_S) for timeout in timeouts))
 
+    def timeouts_s(self, topology: TopologyView) -> tuple[float, ...]:
+        return self.token, self.notice_s, self.dc_deadtime, self.shortest_timeout_s(topology)
+
     def placement_s(self, topology: TopologyView, service: str) -> float:
         # Only the next monitor updates a promotion score or the ping attribute.
         replicated = topology.services[service].group if topology.is_replicated(service) else ()

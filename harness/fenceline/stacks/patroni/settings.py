@@ -92,6 +92,9 @@ class PatroniSettings(ReplicatingStackModel):
     def notice_s(self) -> float:
         return self.ttl + self.loop_wait
 
+    def timeouts_s(self, topology: TopologyView) -> tuple[float, ...]:
+        return self.retry_timeout, self.ttl
+
     def problems(self, topology: TopologyView) -> list[str]:
         problems = super().problems(topology)
         if self.runs_own_configuration:  # whatever is wrong with it, the run shows
