@@ -164,7 +164,7 @@ def check_slow_agent(site: Site) -> None:
     """
     with _killed_afterwards(site, steps.rstrip()) as controller:
         _wait_for(site, active, "pgrep -fx 'sleep 15' && cibadmin --query | grep 'fenceline-.*-move'")
-        run(*site.on_controller(FENCELINE, "abort"))
+        run(*site.on_controller(FENCELINE, "cluster", "abort"))
         controller.wait(60)
     assert site.on_node(active, f"crm_resource --wait; ! crm_mon -1 | grep Failed && {_BOOT_ID}") == boot
 

@@ -1,4 +1,4 @@
-"""What stops a live run: `fenceline abort`, a violated safety invariant, and the user's probe."""
+"""What stops a live run: `fenceline cluster abort`, a violated safety invariant, and the user's probe."""
 
 from __future__ import annotations
 
@@ -67,7 +67,7 @@ def test_an_error_in_the_supervision_stops_the_run(supervise):
 
 def test_abort_stops_the_run_and_waits_for_its_end(supervise, capsys):
     cluster = supervise(lambda: _healthy().events)
-    assert main(["abort"]) == 0 and "no run on an attached cluster is active" in capsys.readouterr().out
+    assert main(["cluster", "abort"]) == 0 and "no run on an attached cluster is active" in capsys.readouterr().out
     cluster.journal.begin(ATTACHED_AGENT, node=B)
 
     def end_when_stopped():
@@ -76,7 +76,7 @@ def test_abort_stops_the_run_and_waits_for_its_end(supervise, capsys):
 
     run = threading.Thread(target=end_when_stopped)
     run.start()
-    assert main(["abort"]) == 0 and "the run has ended" in capsys.readouterr().out
+    assert main(["cluster", "abort"]) == 0 and "the run has ended" in capsys.readouterr().out
     run.join()
-    assert cluster.stop_switch.reason == "`fenceline abort` was called"
+    assert cluster.stop_switch.reason == "`fenceline cluster abort` was called"
     assert not abort_marker(cluster.journal.path).exists()

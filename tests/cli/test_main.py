@@ -56,7 +56,7 @@ def test_the_set_of_commands():
         ("adopt",),
         ("acceptance",),
         ("attach",),
-        ("abort",),
+        ("cluster", "abort"),
         ("provision",),
         ("runs", "replay"),
         ("chaos", "sweep"),

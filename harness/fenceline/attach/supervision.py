@@ -1,4 +1,4 @@
-"""Threads that stop a live run: at `fenceline abort`, at a violated safety invariant, or if the user's probe fails."""
+"""Threads that stop a live run: at `fenceline cluster abort`, a violation of safety, or the user's probe."""
 
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ class Supervision:
     def __init__(self, cluster: AttachedCluster, abort_probe: str | None) -> None:
         self._cluster, self._closed = cluster, Flag(cluster.clock)
         marker = abort_marker(cluster.journal.path)
-        self._repeat(lambda: "`fenceline abort` was called" if marker.exists() else None, _MARKER_INTERVAL_S)
+        self._repeat(lambda: "`fenceline cluster abort` was called" if marker.exists() else None, _MARKER_INTERVAL_S)
         self._repeat(self._safety_violation, _SAFETY_INTERVAL_S)
         if abort_probe:
             self._repeat(lambda: abort_probe_problem(abort_probe), _PROBE_INTERVAL_S)

@@ -19,15 +19,26 @@ from pathlib import Path
 from fenceline.chaos.executor import ScheduleExecutor
 from fenceline.chaos.findings.incidents import findings_of
 from fenceline.chaos.history import ChaosHistory
-from fenceline.chaos.outcome import InterruptedAfterVerdict, Outcome
+from fenceline.chaos.outcome import InterruptedAfterVerdict, Outcome, Reaction
 from fenceline.chaos.schedule import SCHEDULE_FILE, Schedule, check_schedule, dump_schedule, service_of, topology_of
 from fenceline.core.disk_space import DiskFullError, is_full, reporting_full_disk, require_space
 from fenceline.core.errors import FencelineError
 from fenceline.core.interrupts import uninterrupted
 from fenceline.core.paths import replace_file
 from fenceline.host.fork import ForkDied, ForkedProcess, InterruptedWithResult, abort_fork
+from fenceline.judge.timeline.fencings import cut_requests, fencings
+from fenceline.judge.timeline.history import History
+from fenceline.judge.timeline.resources import all_resource_keys, describe_start
 from fenceline.judge.verdict import load_run
-from fenceline.model.event import EpisodeAction, EpisodeEnd, FaultConfirmed, PoweredOff, events_of, is_event
+from fenceline.model.event import (
+    EpisodeAction,
+    EpisodeEnd,
+    FaultConfirmed,
+    PoweredOff,
+    events_of,
+    is_event,
+    is_self_shutdown,
+)
 from fenceline.model.load import load_with_overrides
 from fenceline.model.topology import Topology
 from fenceline.model.verdict import Judgement, Verdict
@@ -262,6 +273,7 @@ def outcome_of(judgement: Judgement, context: ScenarioContext) -> Outcome:
     # A safety violation gives FAIL even if the harness failed too. Accepting the violation must not hide that failure.
     results = judgement.results if judgement.verdict is Verdict.FAIL else ()
     violated = tuple(result.check for result in results if result.verdict is Verdict.FAIL)
+    longest = max(judgement.failovers, key=lambda incident: incident.seconds, default=None)
     return Outcome(
         verdict=judgement.verdict,
         reason=judgement.reason,
@@ -275,9 +287,29 @@ def outcome_of(judgement: Judgement, context: ScenarioContext) -> Outcome:
         ),
         trace=tuple(next((event.trace for event in reversed(events) if isinstance(event, EpisodeEnd)), ())),
         failovers=tuple(failover_durations(judgement)),
+        phases=tuple((phase.name, phase.seconds) for phase in longest.phases) if longest else (),
+        failover_error_s=max((each.plus_minus + each.uncharged_s for each in judgement.failovers), default=0.0),
+        reaction=first_reaction(History(events, context.cluster.topology)) if context.has_cluster else None,
         redundancy=redundancy_duration(judgement),
         seconds=float(judgement.figures.get("seconds", 0.0)),
         harness_error="; ".join(
             f"{result.check}: {result.reason}" for result in results if result.verdict is Verdict.BROKEN
         ),
     )
+
+
+def first_reaction(history: History) -> Reaction | None:
+    """Return the first fencing, reboot or start of a resource since the first action, or None if there is none."""
+    actions = history.of(EpisodeAction)
+    if not actions:
+        return None
+    reactions = [(fencing.requested_ns, f"{fencing.node} was fenced") for fencing in fencings(history)]
+    reactions += [(each.t_ns, f"the fencing of {each.node} was requested") for each in cut_requests(history)]
+    reactions += [(stop.t_ns, f"{stop.node} shut down") for stop in filter(is_self_shutdown, history.of(PoweredOff))]
+    for held in history.held_any(all_resource_keys(history.topology)):
+        reactions.append((held.span.start_ns, f"{held.node} {describe_start(held.key)}"))
+    later = [reaction for reaction in reactions if reaction[0] >= actions[0].t_ns]
+    if not later:
+        return None
+    at_ns, text = min(later, key=lambda reaction: reaction[0])
+    return Reaction([action.number for action in actions if action.t_ns <= at_ns][-1], text)

@@ -9,7 +9,7 @@ from __future__ import annotations
 
 import contextlib
 import hashlib
-from collections.abc import Callable, Iterable, Sequence
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from dataclasses import dataclass, field
 from pathlib import Path
 from statistics import median
@@ -19,8 +19,10 @@ from fenceline.chaos.campaign_store import Episode
 from fenceline.chaos.outcome import Outcome
 from fenceline.chaos.random_stream import RandomStream
 from fenceline.chaos.schedule import Schedule, check_schedule, dump_schedule, topology_of
+from fenceline.model.topology import Topology
 from fenceline.model.variation import varied_changes
 from fenceline.model.verdict import Verdict
+from fenceline.report.changes import flat_settings
 from fenceline.report.stats import fisher_p_lower, run_failover_time, share_interval
 
 #: The significance level for "the failure rate is lower".
@@ -83,6 +85,22 @@ def varied(schedule: Schedule, settings: Sequence[str], project_folders: Sequenc
     return result
 
 
+def settings_diff(before: Topology, after: Topology) -> Iterator[str]:
+    """Yield a line with "-" and one with "+" for each setting that differs."""
+    old, new = (dict(flat_settings(topology.model_dump(mode="json"))) for topology in (before, after))
+    for path in (path for path in old | new if old.get(path) != new.get(path)):
+        yield from (f"{sign} {path}: {values[path]}" for sign, values in (("-", old), ("+", new)) if path in values)
+
+
+def is_no_worse(outcome: Outcome, before: Outcome) -> bool:
+    """Return whether ``outcome`` has the verdict of ``before``, and no other cause or kind of harm."""
+
+    def harms(run: Outcome) -> set[tuple[str, str, str]]:
+        return {(each.cause, harm.invariant, harm.kind) for each in run.all_findings for harm in each.violations}
+
+    return outcome.verdict is before.verdict and not outcome.is_broken and harms(outcome) <= harms(before)
+
+
 class Trials:
     """The outcomes that are known, beginning with those of ``episodes``."""
 
@@ -91,6 +109,11 @@ class Trials:
         self._wanted: list[Schedule] = []
         self._wanted_last: list[Schedule] = []
         self.add(episodes)
+
+    @property
+    def count(self) -> int:
+        """How many outcomes are known."""
+        return len(self._outcomes)
 
     def add(self, episodes: Iterable[Episode]) -> None:
         """Add the outcomes of those ``episodes`` that have finished."""

@@ -5,11 +5,13 @@ from __future__ import annotations
 import json
 from dataclasses import asdict, dataclass, replace
 from pathlib import Path
+from typing import Annotated
 
-from pydantic import TypeAdapter, ValidationError
+from pydantic import Field, TypeAdapter, ValidationError
 
 from fenceline.chaos.findings.finding import Finding, Violation
 from fenceline.core.terminal import one_line, printable
+from fenceline.model.strict import SingleLine
 from fenceline.model.verdict import Verdict
 from fenceline.report.stats import Duration
 
@@ -18,6 +20,14 @@ _MAX_JSON_BYTES = 2**20
 _MAX_SECONDS = 1e9
 _MAX_FAILOVERS = 10_000
 _MAX_FINDINGS = 1000
+
+
+@dataclass(frozen=True)
+class Reaction:
+    """A fencing, a move or a restart: its ``text``, and the number of the last ``action`` that began before it."""
+
+    action: Annotated[int, Field(ge=0)]
+    text: SingleLine
 
 
 @dataclass(frozen=True)
@@ -32,6 +42,9 @@ class Outcome:
             state is a ``fenceline.chaos.states.State``.
         trace: The sequence of states that the cluster went through.
         failovers: The downtime of each incident.
+        phases: (name, seconds) for the phases of the longest incident.
+        failover_error_s: By how much a downtime may be too low: its error bound, and computing that was left out.
+        reaction: The first thing that the cluster did to a node or a service, if any.
         redundancy: The time until redundancy was restored, if it was lost.
         seconds: The episode's duration, including the cluster's start.
         findings: The incidents in which invariants were violated.
@@ -52,6 +65,9 @@ class Outcome:
     findings: tuple[Finding, ...] = ()
     harness_error: str = ""
     full_folder: str = ""
+    phases: tuple[tuple[SingleLine, float], ...] = ()
+    failover_error_s: Annotated[float, Field(ge=0, le=_MAX_SECONDS)] = 0.0
+    reaction: Reaction | None = None
 
     @property
     def all_findings(self) -> tuple[Finding, ...]:

@@ -49,6 +49,7 @@ def make_parser() -> argparse.ArgumentParser:
     runs.add_viewing(commands)
     runs.add_report(commands)
     chaos.add_chaos(commands)
+    chaos.add_tune(commands)
     host.add_reap(commands)
     cluster.add_provision(commands)
     adopt.add_accept(commands)

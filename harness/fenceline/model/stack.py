@@ -357,6 +357,13 @@ class StackModel(Strict):
         """Return the timeouts in seconds at which the stack's reaction to a fault changes."""
         return self.member_timeout_s, self.notice_s
 
+    def with_timeout(self, timeout_s: float) -> dict[str, float]:
+        """Return the fields, in seconds, with which a silent member is given up after ``timeout_s``, for ``tune``.
+
+        The result is empty if the software's manual does not allow that time, or the fields are not known.
+        """
+        return {}
+
     def monitor_s(self, topology: TopologyView, service: str) -> float:
         """Return the longest time in seconds that the stack's monitoring takes to notice a failure of ``service``."""
         return self.notice_s

@@ -148,6 +148,10 @@ class StorageKind:
         """Return for how many seconds I/O blocks after the loss of the storage host. 0 if it never fails by itself."""
         return 0.0
 
+    def with_timeout(self, topology: TopologyView, timeout_s: float) -> dict[str, float]:
+        """Return the settings, by path and in seconds, with which it waits at most ``timeout_s`` for a lost member."""
+        return {}
+
     # -- devices -----------------------------------------------------------------------------------------------
 
     def device(self, topology: TopologyView, name: str) -> str:

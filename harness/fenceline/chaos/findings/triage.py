@@ -13,7 +13,7 @@ from functools import cached_property
 from pathlib import Path
 
 from fenceline.chaos.campaign_store import Episode
-from fenceline.chaos.experiment import OutOfTime, Rate, Trials, rate_of, seeded, varied
+from fenceline.chaos.experiment import OutOfTime, Rate, Trials, is_no_worse, rate_of, seeded, settings_diff, varied
 from fenceline.chaos.feature_writer import FailingSchedule, feature_text
 from fenceline.chaos.findings.baseline import Baseline
 from fenceline.chaos.findings.finding import Finding, longest
@@ -30,7 +30,6 @@ from fenceline.model.load import TopologyError
 from fenceline.model.topology import Topology
 from fenceline.model.units import format_duration
 from fenceline.model.verdict import Verdict
-from fenceline.report.changes import flat_settings
 
 #: The seeds for a rate. They suffice for a remedy only if the placebo fails with all of them.
 _SEEDS = 3
@@ -291,7 +290,9 @@ class Triage:
             is_remedy, evidence = self._test(case, remedy, trials)
             case.notes.append(f"{'' if is_remedy else 'no remedy: '}{' '.join(settings)}: {evidence}")
             if is_remedy:
-                case.remedy = list(self._diff(case.schedule, remedy))
+                case.remedy = list(
+                    settings_diff(*(topology_of(each, self.project_folders) for each in (case.schedule, remedy)))
+                )
                 return
         if not changes:
             case.notes.append("the diagnosis names no setting of the topology to try")
@@ -327,7 +328,7 @@ class Triage:
         failed = [pair for pair in zip(basics, trials.outcomes(basics), strict=True) if is_bad(pair[1])]
         unchanged = [schedule.model_copy(update={"changes": case.schedule.changes}) for schedule, _ in failed]
         for (schedule, outcome), before in zip(failed, trials.outcomes(unchanged), strict=True):
-            if case.recurs_in(outcome) or not _is_no_worse(outcome, before):
+            if case.recurs_in(outcome) or not is_no_worse(outcome, before):
                 faults = " and ".join(action.fault for action in schedule.actions)
                 return False, f"{evidence}, but {faults} alone is then {outcome.verdict}: {outcome.reason}"
         passes = sum(outcome.verdict is Verdict.PASS for outcome in trials.outcomes(basics))
@@ -340,14 +341,6 @@ class Triage:
         # Cases with the same remedy share these runs.
         base = Schedule(**remedy.model_dump(include={"topology", "service", "changes", "driver", "probe_interval"}))
         return [as_basic_scenario(base, actions) for actions in generator.basic_scenarios.values()]
-
-    def _diff(self, before: Schedule, after: Schedule) -> Iterator[str]:
-        old, new = (
-            dict(flat_settings(topology_of(schedule, self.project_folders).model_dump(mode="json")))
-            for schedule in (before, after)
-        )
-        for path in (path for path in old | new if old.get(path) != new.get(path)):
-            yield from (f"{sign} {path}: {values[path]}" for sign, values in (("-", old), ("+", new)) if path in values)
 
     def results(self, trials: Trials) -> tuple[list[Case], list[str]]:
         """Like ``study``, with the scenario of each minimal schedule."""
@@ -368,15 +361,6 @@ def confirm(cases: Iterable[Case], driver: str, seeds: int, trials: Trials) -> N
         with contextlib.suppress(OutOfTime):
             rate = rate_of(trials.repeated(case.schedule.model_copy(update={"driver": driver}), seeds), case.recurs_in)
             case.notes.append(f"on {driver} it recurs in {rate.failures} of {rate.runs} runs")
-
-
-def _is_no_worse(outcome: Outcome, before: Outcome) -> bool:
-    """Return whether ``outcome`` has the verdict of ``before``, and no other cause or kind of harm."""
-
-    def harms(run: Outcome) -> set[tuple[str, str, str]]:
-        return {(each.cause, harm.invariant, harm.kind) for each in run.all_findings for harm in each.violations}
-
-    return outcome.verdict is before.verdict and not outcome.is_broken and harms(outcome) <= harms(before)
 
 
 def _all_pass(outcomes: Iterable[Outcome]) -> bool:

@@ -121,9 +121,3 @@ def add_attach(commands: Commands) -> None:
     attach.add_argument(
         "--probe-from", metavar="[USER@]HOST", help="the machine from which clients probe (default: this one)"
     )
-    commands.add(
-        "abort",
-        lazy("attach", "abort"),
-        "stop a run on an attached cluster, and undo its faults",
-        "Run this in a second terminal, as the user who started the run. It returns when the nodes are clean.",
-    )

@@ -1,4 +1,4 @@
-"""The options of ``chaos`` and ``fleet`` (worker hosts under one scheduler).
+"""The options of ``chaos``, ``tune`` and ``fleet`` (worker hosts under one scheduler).
 
 A schedule is the timed list of faults of one episode. A finding is one cause of failures on one topology. A
 baseline is a file of accepted findings.
@@ -7,6 +7,7 @@ baseline is a file of accepted findings.
 from __future__ import annotations
 
 import argparse
+import contextlib
 from datetime import date
 from pathlib import Path
 from typing import get_args
@@ -266,6 +267,72 @@ def _add_nightly(chaos: Commands) -> None:
     nightly.add_argument(
         "-o", "--output", metavar="DIR", help="the campaign's folder (default: a new one in reports/chaos)"
     )
+
+
+def _percent(text: str) -> float:
+    with contextlib.suppress(ValueError):
+        if 0 <= (value := float(text.removesuffix("%"))) <= 100:
+            return value
+    raise argparse.ArgumentTypeError(f"{text!r} is not a percentage from 0 to 100")
+
+
+def add_tune(commands: Commands) -> None:
+    from fenceline.machines import drivers
+
+    tune = commands.add(
+        "tune",
+        lazy("tune", "tune"),
+        "find timeouts that meet an RTO, and cause no failover for mere noise",
+        "Measures power cuts and noise with several timeouts, in virtual time. Checks the best with a split, with new\n"
+        "seeds and once in real time, and prints it as a diff. It changes no file. To resume, give the same --output.\n"
+        "example: fenceline tune web-iscsi --rto 15s --pause 3s\n"
+        "exit status: 0 a proposal; 1 none, or a split is unsafe; 2 it could not run; 3 inconclusive.",
+        is_check=True,
+    )
+    tune.set_defaults(needs_supported_host=True)
+    add_topology(tune)
+    tune.add_argument(
+        "--rto",
+        type=seconds,
+        required=True,
+        metavar="TIME",
+        help="the longest downtime after the loss of the active node",
+    )
+    noise = tune.add_argument_group("noise that must cause no failover (0 leaves one out)")
+    for name, kind, default, metavar, text in (
+        ("--pause", seconds, "2s", "TIME", "a pause of a node, as by a snapshot"),
+        ("--loss", _percent, "2", "PERCENT", "packet loss on the networks of heartbeats and storage"),
+        ("--cpu", _percent, "100", "PERCENT", "the CPU load of the active node"),
+        (
+            "--disk-delay",
+            seconds,
+            "200ms",
+            "TIME",
+            "the delay of shared disks; without any, the system disk is kept busy",
+        ),
+    ):
+        noise.add_argument(name, type=kind, default=default, metavar=metavar, help=f"{text} (default: {default})")
+    tune.add_argument(
+        "--vary",
+        action="append",
+        default=[],
+        metavar="PATH[=TIME,...]",
+        help="vary this setting, such as stack.token=2s,5s; may be repeated (default: those of the longest phases)",
+    )
+    tune.add_argument("--service", metavar="NAME", help="the service that clients probe (default: the first)")
+    tune.add_argument(
+        "--seeds", type=positive, default=8, metavar="N", help="how many new seeds check the proposal (default: 8)"
+    )
+    tune.add_argument("--seed", type=natural, default=1, metavar="N", help="the seed of all seeds (default: 1)")
+    tune.add_argument(
+        "--driver",
+        choices=[name for name in drivers.driver_names() if name != "virtual"],
+        default=drivers.AUTO,
+        help="the driver of the check in real time (default: auto)",
+    )
+    _add_workers(tune, "2")
+    tune.set_defaults(jobs=2)
+    tune.add_argument("-o", "--output", metavar="DIR", help="its folder (default: a new one in reports/chaos)")
 
 
 def _add_baseline_option(parser: argparse.ArgumentParser) -> None:

@@ -54,7 +54,7 @@ def add_provision(commands: Commands) -> None:
 def add_cluster(parent: Commands) -> None:
     from fenceline.machines import drivers
 
-    commands = parent.group("cluster", "start a cluster, and experiment with it by hand")
+    commands = parent.group("cluster", "start a cluster and experiment with it by hand, or abort a live run")
     up = commands.add("up", lazy("cluster", "up"), "start a cluster and leave it running", _UP_EPILOG)
     add_topology(up)
     up.add_argument(
@@ -114,6 +114,12 @@ def add_cluster(parent: Commands) -> None:
     )
     _add_cluster_argument(down)
     down.add_argument("--all", action="store_true", help="every cluster that is up")
+    commands.add(
+        "abort",
+        lazy("attach", "abort"),
+        "stop a run on an attached cluster, and undo its faults",
+        "Run this in a second terminal, as the user who started the run. It returns when the nodes are clean.",
+    )
 
 
 def _add_tools(commands: Commands) -> None:

@@ -206,7 +206,12 @@ def _scenario_trials(
 
 
 def run_study(
-    study: Callable[[Trials], object], trials: Trials, folder: Path, plan: ExperimentPlan, args: argparse.Namespace
+    study: Callable[[Trials], object],
+    trials: Trials,
+    folder: Path,
+    plan: ExperimentPlan,
+    args: argparse.Namespace,
+    log: Callable[[str], None] = log_progress,
 ) -> None:
     """Run in ``folder`` what ``study`` asks for, on the workers that ``args.jobs`` or ``args.scheduler`` name."""
     if not (wanted := trials.wanted_by(study)):
@@ -215,7 +220,7 @@ def run_study(
         store.check(current_project().topologies, [schedule.topology for schedule in wanted])
         # Variations and repetitions would distort the project's history.
         workers = _workers(args, plan.driver, folder / NAME)
-        log_progress(f"experiments on {plan.driver}: {folder}")
+        log(f"experiments on {plan.driver}: {folder}")
         Experiment(
             folder,
             plan,
@@ -223,7 +228,7 @@ def run_study(
             workers,
             None,
             reap_dead,
-            log_progress,
+            log,
             origin="an experiment",
             on_stop=_on_stop,
             study=study,

@@ -82,6 +82,10 @@ class HeartbeatSettings(StackModel):
         """Heartbeat has no quorum: in a partition both nodes keep running."""
         return NO_QUORUM
 
+    def with_timeout(self, timeout_s: float) -> dict[str, float]:
+        warning = {"warntime": timeout_s / 2} if self.warntime else {}
+        return {"deadtime": timeout_s, "keepalive": min(self.keepalive, timeout_s / 5)} | warning
+
     @property
     def member_timeout_s(self) -> float:
         return self.deadtime

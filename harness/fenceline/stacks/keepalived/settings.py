@@ -169,6 +169,10 @@ class KeepalivedSettings(StackModel):
             if name not in self.serving_daemons or name in applications
         }
 
+    def with_timeout(self, timeout_s: float) -> dict[str, float]:
+        # RFC 9568, 5.2.7 and 6.1: three intervals, in centiseconds of up to 12 bits.
+        return {"advert_interval": round(timeout_s / 3, 2)}
+
     def placement_s(self, topology: TopologyView, service: str) -> float:
         checks_s = max((script.interval * script.rise for script in self.track_scripts.values()), default=0.0)
         return self.notice_s + checks_s + self.preempt_delay

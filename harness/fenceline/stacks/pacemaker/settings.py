@@ -261,6 +261,10 @@ class PacemakerSettings(StackModel):
     def timeouts_s(self, topology: TopologyView) -> tuple[float, ...]:
         return self.token, self.notice_s, self.dc_deadtime, self.shortest_timeout_s(topology)
 
+    def with_timeout(self, timeout_s: float) -> dict[str, float]:
+        # corosync.conf(5): consensus is at least 1.2 x token.
+        return {"token": timeout_s} | ({"consensus": round(1.2 * timeout_s, 3)} if self.consensus else {})
+
     def placement_s(self, topology: TopologyView, service: str) -> float:
         # Only the next monitor updates a promotion score or the ping attribute.
         replicated = topology.services[service].group if topology.is_replicated(service) else ()

@@ -95,6 +95,12 @@ class PatroniSettings(ReplicatingStackModel):
     def timeouts_s(self, topology: TopologyView) -> tuple[float, ...]:
         return self.retry_timeout, self.ttl
 
+    def with_timeout(self, timeout_s: float) -> dict[str, float]:
+        # "Dynamic Configuration Settings": ttl is at least 20 s, and at least loop_wait + 2 x retry_timeout.
+        loop_wait_s = min(self.loop_wait, timeout_s // 3)
+        retry_s = min(self.retry_timeout, (timeout_s - loop_wait_s) // 2)
+        return {"ttl": timeout_s, "loop_wait": loop_wait_s, "retry_timeout": retry_s} if timeout_s >= 20 else {}
+
     def problems(self, topology: TopologyView) -> list[str]:
         problems = super().problems(topology)
         if self.runs_own_configuration:  # whatever is wrong with it, the run shows

@@ -59,6 +59,9 @@ class SentinelSettings(ReplicatingStackModel):
     def notice_s(self) -> float:
         return self.down_after + _ELECTION_S
 
+    def with_timeout(self, timeout_s: float) -> dict[str, float]:
+        return {"down_after": timeout_s} if timeout_s > 1 else {}  # Sentinel pings once a second
+
     def problems(self, topology: TopologyView) -> list[str]:
         problems = super().problems(topology)
         if self.persistence == "off":

@@ -133,6 +133,15 @@ class DrbdKind(StorageKind):
     def packets_lost(self, topology: Topology) -> Impact:
         return reduce(or_, (self.replication_lost(topology, drbd.name) for drbd in self.settings(topology)), Impact())
 
+    def with_timeout(self, topology: Topology, timeout_s: float) -> dict[str, float]:
+        # drbd.conf(5): both intervals are whole seconds, and longer than the timeout.
+        limits_s = {"timeout": timeout_s, "ping_int": timeout_s // 1 + 1, "connect_int": timeout_s // 1 + 1}
+        return {
+            f"storage.drbd.{index}.{name}": min(getattr(drbd, name), limit_s)
+            for index, drbd in enumerate(self.settings(topology))
+            for name, limit_s in limits_s.items()
+        }
+
     def diagnosis(self, failure: Any) -> Any:
         from fenceline.storage.drbd.diagnosis import DrbdDiagnosis
 

@@ -1,0 +1,89 @@
+"""The candidates of a tuning: sets of settings, each written PATH=VALUE (see ``fenceline.model.variation``)."""
+
+from __future__ import annotations
+
+import itertools
+import math
+import re
+from collections.abc import Mapping, Sequence
+
+from fenceline.core.errors import FencelineError
+from fenceline.model.storage import storage_kinds_in
+from fenceline.model.topology import Topology
+from fenceline.model.units import format_duration, parse_duration
+from fenceline.report.changes import flat_settings
+
+Settings = tuple[str, ...]
+
+#: The times after which a silent node may be given up, in seconds.
+_TIMEOUTS_S = (0.5, 0.75, 1, 1.5, 2, 3, 4, 5, 6, 8, 10, 12, 15, 20, 25, 30, 40, 50, 60, 90, 120)
+#: A setting that the user names without values gets its present one times each of these.
+_FACTORS = (0.25, 0.5, 0.75, 1.5, 2)
+_MAX_NAMED = 16
+#: The storage's timeouts are varied if the phases that may wait for them have this share of the failover time.
+_LONG_SHARE, _STORAGE_PHASES = 0.2, ("stop", "decide", "storage")
+#: The cluster's own settings, as opposed to its hardware and to what is expected of it.
+_OF_THE_CLUSTER = re.compile(r"stack\.|storage\.|services\.[^.]+\.group\.")
+#: The settings that protect fencing or data, also among those that are passed through to the software.
+_PROTECTIVE = re.compile(r"fenc|stonith|watchdog|safety|sbd|dlm|sync|commit|wal_|flush|stop_within", re.IGNORECASE)
+
+
+class TuningError(FencelineError):
+    """A cluster cannot be tuned as it was asked."""
+
+    status = 2
+
+
+def by_timeout(topology: Topology, phases_s: Mapping[str, float]) -> dict[Settings, float]:
+    """Return the candidates for a failover with ``phases_s``, each with the silence that it tolerates, shortest first.
+
+    A candidate's timeouts are alike: the shortest decides what noise does, and the longest what a failure does.
+    """
+    waits_for_storage = sum(phases_s.get(name, 0.0) for name in _STORAGE_PHASES) >= _LONG_SHARE * sum(phases_s.values())
+    candidates: dict[Settings, float] = {}
+    for timeout_s in _TIMEOUTS_S:
+        values_s = {f"stack.{name}": value for name, value in topology.stack.with_timeout(timeout_s).items()}
+        if not values_s:
+            continue
+        for kind in storage_kinds_in(topology) if waits_for_storage else ():
+            values_s |= kind.with_timeout(topology, timeout_s)
+        candidates.setdefault(_changes(topology, values_s), timeout_s)
+    return candidates
+
+
+def named(topology: Topology, options: Sequence[str]) -> list[Settings]:
+    """Return each combination of the values in ``options``, which are PATH or PATH=VALUE,VALUE.
+
+    Raises:
+        TuningError: If a setting is no time or protects fencing or data, or there are too many combinations.
+    """
+    present, values_s = _present_s(topology), {}
+    for option in options:
+        path, _, listed = option.partition("=")
+        if not _OF_THE_CLUSTER.match(path) or _PROTECTIVE.search(re.sub(r"^services\.[^.]+", "", path)):
+            raise TuningError(
+                f"--vary {path}: tune changes only timeouts of the stack, the storage and the resources, and none that "
+                f"protects fencing or data; try another change with `fenceline chaos replay --set {path}=VALUE`"
+            )
+        if not (listed or present.get(path)):
+            raise TuningError(f"--vary {path}: the topology has no time of that name; write {path}=1s,2s to add one")
+        try:
+            times_s = map(parse_duration, listed.split(",")) if listed else (present[path] * each for each in _FACTORS)
+            values_s[path] = sorted(set(times_s))
+        except ValueError as error:
+            raise TuningError(f"--vary {path}: {error}") from error
+    if (count := math.prod(map(len, values_s.values()))) > _MAX_NAMED:
+        raise TuningError(f"--vary gives {count} combinations: list values, as in PATH=1s,2s, for at most {_MAX_NAMED}")
+    combinations = (dict(zip(values_s, each, strict=True)) for each in itertools.product(*values_s.values()))
+    return list(dict.fromkeys(_changes(topology, each) for each in combinations))
+
+
+def _changes(topology: Topology, values_s: Mapping[str, float]) -> Settings:
+    present = _present_s(topology)
+    return tuple(f"{path}={format_duration(value)}" for path, value in values_s.items() if value != present.get(path))
+
+
+def _present_s(topology: Topology) -> dict[str, float]:
+    """Return the settings of ``topology`` that are times, in seconds."""
+    settings = flat_settings(topology.model_dump(mode="json"))
+    return {path: parse_duration(text) for path, text in settings if re.fullmatch(r"[\d.]+(ms|s|min|h)", text)}

@@ -1,0 +1,262 @@
+"""The study (see ``fenceline.chaos.experiment``) that measures candidates, chooses one and checks it.
+
+A longer timeout tolerates more noise and fails over later. So the proposal is the longest that meets the RTO, and a
+bisection finds it. If that one does not survive the noise, no other does.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+from dataclasses import dataclass, field
+from pathlib import Path
+
+from fenceline.chaos.experiment import OutOfTime, Trials, is_no_worse, trial_seed
+from fenceline.chaos.outcome import Outcome
+from fenceline.chaos.schedule import Schedule
+from fenceline.chaos.tuning.candidates import Settings, by_timeout
+from fenceline.chaos.tuning.schedules import CandidateTrials, Demand, Trial
+from fenceline.core.errors import FencelineError
+from fenceline.model.load import TopologyError
+from fenceline.model.verdict import Verdict
+
+#: The power cuts with which each candidate is measured, and the splits with which a proposal is checked.
+_POWER_CUTS, _SPLITS = 3, 2
+TOO_SLOW = "too slow"
+
+
+class UndecidedError(FencelineError):
+    """A run shows neither that a demand is met nor that it is missed."""
+
+    status = 3
+
+    def __init__(self, outcome: Outcome, reason: str = "") -> None:
+        super().__init__(
+            f"inconclusive: {reason or f'a run was {outcome.verdict}: {outcome.reason}'}",
+            f"See {outcome.folder}\nTo repeat the runs, use a new --output.",
+        )
+
+
+@dataclass
+class Row:
+    """What is known about the candidate ``settings``. The present settings are ().
+
+    Attributes:
+        failovers: The runs in virtual time with a power cut.
+        pause_s: The longest pause that caused no failover, or None if other noise came first.
+        is_pause_limit: Whether a longer pause did cause one.
+        noise_problem: What the demanded noise caused, or "".
+        failure_problem: What a power cut or a split violated, or that it took too long, or "".
+        checks: A line for each check that it has passed.
+        old_harm: What a split violates with the present settings too, or "".
+    """
+
+    settings: Settings
+    failovers: list[Outcome] = field(default_factory=list)
+    pause_s: float | None = None
+    is_pause_limit: bool = False
+    noise_problem: str = ""
+    failure_problem: str = ""
+    checks: list[str] = field(default_factory=list)
+    old_harm: str = ""
+
+    @property
+    def times_s(self) -> list[float]:
+        """The failover time of each run, the shortest first."""
+        return sorted(map(_downtime_s, self.failovers))
+
+    @property
+    def bound_s(self) -> float:
+        """The failover time that further runs are not expected to exceed.
+
+        The time is roughly uniform over the phases of the timers. The longest of n samples is on average one n-1st of
+        their range below the limit. Twice that is added, and the error of measurement.
+        """
+        times_s, error_s = self.times_s, max(outcome.failover_error_s for outcome in self.failovers)
+        return times_s[-1] + 2 * (times_s[-1] - times_s[0]) / (len(times_s) - 1) + error_s
+
+    @property
+    def phases_s(self) -> dict[str, float]:
+        """The phases of the longest failover."""
+        return dict(max(self.failovers, key=_downtime_s).phases)
+
+
+@dataclass
+class Tuning:
+    """Tunes the topology of ``base``, a schedule without actions.
+
+    Attributes:
+        named: The user's candidates. Without any, the timeouts of the longest phases are varied.
+        seeds: With how many new seeds a proposal is checked.
+        real_time_driver: The driver of the last check.
+        rows: The candidates that have been measured so far.
+        activity: What the last call of ``study`` waited for.
+        next_driver: The driver of those runs.
+    """
+
+    base: Schedule
+    demand: Demand
+    folders: Sequence[Path]
+    named: Sequence[Settings]
+    seeds: int
+    real_time_driver: str
+    rows: dict[Settings, Row] = field(default_factory=dict)
+    activity: str = ""
+    next_driver: str = ""
+    _candidates: dict[Settings, CandidateTrials] = field(default_factory=dict)
+
+    def candidate(self, settings: Settings) -> CandidateTrials:
+        """Return the trials of ``settings``. It raises ScheduleError or TopologyError if they are invalid."""
+        if settings not in self._candidates:
+            self._candidates[settings] = CandidateTrials(self.base, settings, self.demand, self.folders)
+        return self._candidates[settings]
+
+    def study(self, trials: Trials, driver: str) -> Row | None:
+        """Return the row of the proposal, or None if there is none. Only runs on ``driver`` are asked for.
+
+        Raises:
+            OutOfTime: If a run is missing. ``next_driver`` is then its driver.
+            UndecidedError: If a run decided nothing.
+        """
+        self.rows = {}
+        runs = _Runs(self, trials, driver)
+        for attempt, row in enumerate(self._best_first(runs)):
+            if not (row.failure_problem or row.noise_problem):
+                self._check(row, runs, attempt)
+            if not (row.failure_problem or row.noise_problem):
+                return row
+        return None
+
+    def _best_first(self, runs: _Runs) -> Iterator[Row]:
+        present = self._measured((), runs)
+        yield present
+        if self.named:
+            rows = [self._measured(settings, runs) for settings in self.named if settings]
+            yield from sorted(rows, key=lambda row: (row.pause_s or 0.0, row.bound_s), reverse=True)
+            return
+        candidates = by_timeout(self.candidate(()).topology, present.phases_s)
+        valid = [settings for settings in candidates if self._is_valid(settings)]
+        ladder = [settings for settings in valid if candidates[settings] < self.demand.rto_s] or valid[:1]
+        low, high = 0, len(ladder)
+        while low < high:
+            middle = (low + high) // 2
+            if self._measured(ladder[middle], runs).failure_problem:
+                high = middle
+            else:
+                low = middle + 1
+        for settings in reversed(ladder[:low]):
+            yield (row := self._measured(settings, runs))
+            if row.noise_problem:
+                return
+
+    def _is_valid(self, settings: Settings) -> bool:
+        try:
+            return bool(self.candidate(settings))
+        except (FencelineError, TopologyError):  # such as a timeout that SBD or a quorum device does not allow
+            return False
+
+    def _measured(self, settings: Settings, runs: _Runs) -> Row:
+        if settings not in self.rows:
+            self.activity = f"measuring {' '.join(settings) or 'the present settings'}"
+            candidate, row = self.candidate(settings), Row(settings)
+            noise = candidate.growing_noise()
+            cuts = [candidate.power_cut(number, _POWER_CUTS) for number in range(_POWER_CUTS)]
+            noisy, *outcomes = runs.outcomes([noise, *cuts])
+            self._add_failovers(row, cuts, outcomes)
+            self._add_noise(row, noise, noisy)
+            self.rows[settings] = row
+        return self.rows[settings]
+
+    def _add_noise(self, row: Row, trial: Trial, outcome: Outcome) -> None:
+        reaction, demanded = outcome.reaction, list(self.candidate(row.settings).noises())
+        survived = trial.noises[: reaction.action] if reaction else trial.noises
+        if outcome.confirmed < len(survived) or not (reaction or outcome.verdict is Verdict.PASS or outcome.failed):
+            raise UndecidedError(outcome, "" if outcome.verdict is not Verdict.PASS else "a noise had no effect")
+        fatal = trial.noises[reaction.action] if reaction else None
+        if fatal in demanded or (outcome.failed and not reaction):
+            row.noise_problem = f"{reaction.text} after {fatal.text}" if reaction and fatal else outcome.reason
+        pauses_s = [noise.pause_s for noise in survived if noise.pause_s and not (fatal and noise.text == fatal.text)]
+        row.pause_s, row.is_pause_limit = max(pauses_s, default=None), bool(fatal and fatal.pause_s)
+
+    def _add_failovers(self, row: Row, trials: Sequence[Trial], outcomes: Sequence[Outcome]) -> None:
+        """Add runs that end with a power cut. Noise may precede it."""
+        for trial, outcome in zip(trials, outcomes, strict=True):
+            if self._passes(row, trial, outcome, "a power cut") or not row.failovers[1:]:
+                row.failovers.append(outcome)
+        if not row.failure_problem and row.bound_s > self.demand.rto_s:
+            row.failure_problem = TOO_SLOW
+
+    def _passes(self, row: Row, trial: Trial, outcome: Outcome, failure: str) -> bool:
+        """Return whether the run of ``trial`` held its invariants and survived its noise. Otherwise note why not."""
+        if (reaction := outcome.reaction) and reaction.action < len(trial.noises):
+            row.noise_problem = f"{reaction.text} after {trial.noises[reaction.action].text}"
+            return False
+        if outcome.failed and not outcome.is_broken:
+            row.failure_problem = f"{failure} violates {outcome.reason} ({outcome.folder})"
+            return False
+        if outcome.verdict is not Verdict.PASS:
+            raise UndecidedError(outcome)
+        if outcome.confirmed < len(trial.schedule.actions):
+            raise UndecidedError(outcome, "a fault had no effect")
+        return True
+
+    def _check(self, row: Row, runs: _Runs, attempt: int) -> None:
+        """Check ``row`` with seeds that had no part in choosing it."""
+        candidate, name = self.candidate(row.settings), " ".join(row.settings) or "the present settings"
+        seeds = [trial_seed(self.base.seed, 1000 * (attempt + 1) + number) for number in range(self.seeds + _SPLITS)]
+
+        self.activity = f"checking {name} with a split"
+        splits = [candidate.split(seed) for seed in seeds[:_SPLITS]]
+        outcomes = runs.outcomes(splits)
+        for seed, trial, outcome in zip(seeds, splits, outcomes, strict=False):
+            if outcome.failed and is_no_worse(outcome, runs.outcomes([self.candidate(()).split(seed)])[0]):
+                row.old_harm = f"{outcome.reason} ({outcome.folder})"
+            else:
+                self._passes(row, trial, outcome, "a split")
+        if not self._note(row, "in a split", f"{_SPLITS} splits", outcomes):
+            return
+
+        self.activity = f"checking {name} with {self.seeds} new seeds"
+        checks = [candidate.check(seed) for seed in seeds[_SPLITS:]]
+        outcomes = runs.outcomes(checks)
+        self._add_failovers(row, checks, outcomes)
+        if not self._note(
+            row, "with a new seed", f"{self.seeds} new seeds, each with the noise and a power cut", outcomes
+        ):
+            return
+
+        self.activity = f"checking {name} in real time"
+        real = Trial(checks[0].schedule.model_copy(update={"driver": self.real_time_driver}), checks[0].noises)
+        outcomes = runs.outcomes([real])
+        self._passes(row, real, outcomes[0], "a power cut in real time")
+        self._note(row, "in real time", "the same once in real time", outcomes)
+
+    def _note(self, row: Row, when: str, check: str, outcomes: Sequence[Outcome]) -> bool:
+        """Note the result of a check in ``row``, and return whether it has passed all so far."""
+        longest_s = max(_downtime_s(outcome) for outcome in outcomes)
+        if not row.failure_problem and any(
+            _downtime_s(each) + each.failover_error_s > self.demand.rto_s for each in outcomes
+        ):
+            row.failure_problem = f"it is too slow {when}: {longest_s:.1f} s"
+        row.checks.append(f"{check}: down for at most {longest_s:.1f} s")
+        return not (row.failure_problem or row.noise_problem)
+
+
+@dataclass(frozen=True)
+class _Runs:
+    """The outcomes in ``trials``, which is asked only for runs on ``driver``."""
+
+    tuning: Tuning
+    trials: Trials
+    driver: str
+
+    def outcomes(self, wanted: Sequence[Trial]) -> list[Outcome]:
+        schedules = [trial.schedule for trial in wanted]
+        self.tuning.next_driver = schedules[0].driver
+        if schedules[0].driver != self.driver and len(self.trials.finished(schedules)) < len(schedules):
+            raise OutOfTime
+        return self.trials.outcomes(schedules)
+
+
+def _downtime_s(outcome: Outcome) -> float:
+    """Return the longest downtime of a run. If the service did not return, that is a lower bound and the run failed."""
+    return max((failover.seconds for failover in outcome.failovers), default=0.0)
