@@ -314,6 +314,11 @@ class StackModel(Strict):
         raise NotImplementedError
 
     @property
+    def takeover_timeout_s(self) -> float:
+        """Seconds that the active node may be silent before another may take over."""
+        return self.member_timeout_s
+
+    @property
     def notice_s(self) -> float:
         """Seconds until the others agree that a silent member is gone, or until a failed health check takes effect."""
         raise NotImplementedError

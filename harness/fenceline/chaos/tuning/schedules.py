@@ -8,16 +8,19 @@ from pathlib import Path
 from typing import Any
 
 from fenceline.chaos.experiment import trial_seed, varied
-from fenceline.chaos.generation.parameters import TIMEOUT_FACTORS
 from fenceline.chaos.random_stream import RandomStream
 from fenceline.chaos.schedule import ACTIVE_NODE_NOW, Action, Schedule, topology_key, topology_of
 from fenceline.faults.parameters import LUN
 from fenceline.model.topology import Topology
 
 #: How long packet loss and a slow disk last, and how long a load lasts, which keeps a CPU of the host busy.
-_NOISE_S, _LOAD_S = 20.0, 10.0
+_NOISE_S, _LOAD_S = 15.0, 6.0
+#: The time between two demanded noises. A late reaction is blamed on the next one, which rejects the candidate too.
+_GAP_S = 2.0
 #: A cluster that is going to react to a noise does so within this time after its end, apart from a fencing delay.
 _MAX_REACTION_S = 12.0
+#: The longer pauses are these multiples of the timeout, and each is at least a step longer than the one before.
+_PAUSE_FACTORS, _PAUSE_STEP = (0.6, 0.9, 1.3), 1.3
 #: The shortest pause that can be injected.
 MIN_PAUSE_S = 0.5
 
@@ -73,19 +76,21 @@ class CandidateTrials:
     def power_cut(self, number: int, count: int) -> Trial:
         """Return the run ``number`` of ``count`` power cuts, which start from one formed cluster.
 
-        They are spread over the longest timeout, because the failover time depends on the phase of the timers.
+        They are spread over time, because the failover time depends on the phase of the cluster's timers.
         """
-        offset_s = self._period_s * (number + RandomStream(self._base.seed, "phase").below(100) / 100) / count
+        offset_s = (
+            self.topology.stack.member_timeout_s
+            * (number + RandomStream(self._base.seed, "phase").below(100) / 100)
+            / count
+        )
         return self._trial((), _POWER_CUT, trial_seed(self._base.seed, number), offset_s, self._base.seed)
 
     def growing_noise(self) -> Trial:
-        """Return a run with the demanded noise, and then with longer pauses, until one is sure to cause a failover."""
-        stack = self.topology.stack
-        around_s = {_rounded(stack.member_timeout_s * factor) for factor in TIMEOUT_FACTORS[:2]}
-        around_s |= {_rounded(max(stack.timeouts_s(self.topology)[:2]) * factor) for factor in (0.6, 1.25)}
-        longer = [
-            self._pause(s, ACTIVE_NODE_NOW) for s in sorted(around_s) if s > max(self._demand.pause_s, MIN_PAUSE_S)
-        ]
+        """Return a run with the demanded noise, and then with longer pauses, up to beyond the timeout."""
+        pauses_s = [max(self._demand.pause_s, MIN_PAUSE_S / _PAUSE_STEP)]
+        for seconds in (_rounded(self.topology.stack.takeover_timeout_s * factor) for factor in _PAUSE_FACTORS):
+            pauses_s += [seconds] if seconds >= _PAUSE_STEP * pauses_s[-1] else []
+        longer = [self._pause(seconds, ACTIVE_NODE_NOW) for seconds in pauses_s[1:]]
         return self._trial([*self.noises(), *longer], None, self._base.seed, 0.0)
 
     def check(self, seed: int) -> Trial:
@@ -119,12 +124,8 @@ class CandidateTrials:
             standby = topology.preferred_nodes(self._base.service or "")[-1]
             yield from (self._pause(demand.pause_s, node) for node in (standby, ACTIVE_NODE_NOW))
 
-    @property
-    def _period_s(self) -> float:
-        return self.topology.stack.member_timeout_s
-
     def _offset_s(self, seed: int) -> float:
-        return self._period_s * RandomStream(seed, "phase").below(1000) / 1000
+        return self.topology.stack.member_timeout_s * RandomStream(seed, "phase").below(1000) / 1000
 
     def _pause(self, seconds: float, node: str) -> Noise:
         return Noise(f"a pause of {seconds:g} s", seconds, (("stun", {"node": node, "seconds": seconds}),))
@@ -138,11 +139,12 @@ class CandidateTrials:
         boot_seed: int | None = None,
     ) -> Trial:
         actions, at_s = [], round(1 + offset_s, 2)
-        for noise in noises:
+        demanded = list(self.noises())
+        for number, noise in enumerate(noises, 1):
             for fault, parameters in noise.faults:
                 lasts_s = None if "seconds" in parameters else noise.seconds
                 actions.append({"fault": fault, "with": parameters, "at": at_s, "for": lasts_s})
-            at_s = round(at_s + noise.seconds + self._rest_s, 2)
+            at_s = round(at_s + noise.seconds + (_GAP_S if number < len(demanded) else self._rest_s), 2)
         if failure:
             actions.append({"fault": failure[0], "with": failure[1], "at": at_s})
         update = {"seed": seed, "length": at_s + 1, "full_length": not failure}

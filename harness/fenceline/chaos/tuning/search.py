@@ -169,8 +169,11 @@ class Tuning:
     def _add_noise(self, row: Row, trial: Trial, outcome: Outcome) -> None:
         reaction, demanded = outcome.reaction, list(self.candidate(row.settings).noises())
         survived = trial.noises[: reaction.action] if reaction else trial.noises
-        if outcome.confirmed < len(survived) or not (reaction or outcome.verdict is Verdict.PASS or outcome.failed):
-            raise UndecidedError(outcome, "" if outcome.verdict is not Verdict.PASS else "a noise had no effect")
+        # After a reaction, the remaining pauses may hit a node that is off, or a cluster that cannot be judged.
+        if outcome.is_broken or not (reaction or outcome.verdict in (Verdict.PASS, Verdict.FAIL)):
+            raise UndecidedError(outcome)
+        if outcome.confirmed < len(survived):
+            raise UndecidedError(outcome, "a noise had no effect")
         fatal = trial.noises[reaction.action] if reaction else None
         if fatal in demanded or (outcome.failed and not reaction):
             row.noise_problem = f"{reaction.text} after {fatal.text}" if reaction and fatal else outcome.reason

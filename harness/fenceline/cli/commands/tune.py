@@ -73,9 +73,9 @@ def _tuning(args: argparse.Namespace, project: Project) -> Tuning:
         driver=_SIMULATION,
         seed=args.seed,
         profile="tune",
-        probe_interval=round(min(max(args.rto / 200, 0.008), 0.1), 3),
+        probe_interval=round(min(max(topology.stack.notice_s / 100, 0.008), 0.1), 3),
     )
-    budgets = [f"services.{name}.failover_budget={max(_BUDGET_S, 2 * args.rto):g}s" for name in topology.services]
+    budgets = [f"services.{name}.failover_budget={max(_BUDGET_S, args.rto):g}s" for name in topology.services]
     base = varied(base, [*budgets, *_worst_placement(topology, service)], project.topologies)
     demand = Demand(args.rto, args.pause, args.loss, args.cpu, args.disk_delay)
     tuning = Tuning(

@@ -89,6 +89,10 @@ class PatroniSettings(ReplicatingStackModel):
         return self.retry_timeout  # a primary that cannot reach etcd for this long demotes itself
 
     @property
+    def takeover_timeout_s(self) -> float:
+        return self.ttl
+
+    @property
     def notice_s(self) -> float:
         return self.ttl + self.loop_wait
 

@@ -1,0 +1,241 @@
+"""``fenceline tune`` on a model of a cluster, whose failover takes 2.2 tokens and 5 s."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Sequence
+from dataclasses import replace
+from xml.etree import ElementTree
+
+import pytest
+
+from fenceline.chaos.episode import first_reaction
+from fenceline.chaos.experiment import OutOfTime, Trials
+from fenceline.chaos.findings.finding import Finding, Violation
+from fenceline.chaos.outcome import Outcome, Reaction
+from fenceline.chaos.schedule import Schedule, topology_of
+from fenceline.chaos.tuning import report
+from fenceline.chaos.tuning.candidates import TuningError, by_timeout, named
+from fenceline.chaos.tuning.search import Tuning, UndecidedError
+from fenceline.cli import main, make_parser
+from fenceline.cli.commands.tune import _tuning
+from fenceline.core.project import current_project
+from fenceline.judge.timeline.history import History
+from fenceline.model.load import load_topology
+from fenceline.model.verdict import Verdict
+from fenceline.report.stats import Duration
+from tests.judge.logs import A, B, Log
+
+Change = Callable[[Schedule, Outcome], Outcome]
+
+
+class Model(Trials):
+    """A pause above the token gets the node fenced. ``change`` may alter each outcome."""
+
+    def __init__(self, change: Change = lambda schedule, outcome: outcome) -> None:
+        super().__init__()
+        self.change, self.asked = change, []
+
+    def outcomes(self, schedules: Sequence[Schedule], can_wait: bool = False) -> list[Outcome]:
+        self.asked += schedules
+        return [self.change(schedule, self._outcome(schedule)) for schedule in schedules]
+
+    def finished(self, schedules):
+        return [(schedule, None) for schedule in schedules]
+
+    def _outcome(self, schedule: Schedule) -> Outcome:
+        token_s, actions = token_of(schedule), schedule.actions
+        fatal = (
+            number
+            for number, action in enumerate(actions)
+            if action.fault in ("power-off", "network-cut")
+            or (action.fault == "stun" and action.parameters["seconds"] > token_s)
+        )
+        number = next(fatal, None)
+        return Outcome(
+            Verdict.PASS,
+            "",
+            confirmed=len(actions),
+            failovers=() if number is None else (Duration(2.2 * token_s + 5),),
+            phases=(("detect", 2.2 * token_s), ("fence", 5.0)),
+            reaction=None if number is None else Reaction(number, "rs-01 was fenced"),
+        )
+
+
+def token_of(schedule: Schedule) -> float:
+    return topology_of(schedule).stack.token
+
+
+def tuning_of(*options: str, topology: str = "web-iscsi") -> Tuning:
+    return _tuning(make_parser().parse_args(["tune", topology, "--seeds", "2", *options]), current_project())
+
+
+def proposed(*options: str, change: Change = lambda schedule, outcome: outcome) -> tuple[str, ...] | None:
+    row = tuning_of(*options).study(Model(change), "virtual")
+    return row and row.settings
+
+
+def failed(outcome: Outcome, invariant: str = "single mount") -> Outcome:
+    finding = Finding((Violation(invariant),), "fence-race")
+    return replace(outcome, verdict=Verdict.FAIL, reason=invariant, violated=(invariant,), findings=(finding,))
+
+
+def is_split(schedule: Schedule) -> bool:
+    return schedule.actions[0].fault == "network-cut"
+
+
+def is_check(schedule: Schedule) -> bool:
+    return len(schedule.actions) > 1 and schedule.actions[-1].fault == "power-off"
+
+
+def test_the_longest_timeout_that_meets_the_rto_is_proposed():
+    tuning, model = tuning_of("--rto", "15s"), Model()
+    row = tuning.study(model, "virtual")
+    assert row.settings == ("stack.token=4s",) and row.pause_s == 3.6 and row.is_pause_limit
+    assert "  - stack.token: 1s\n  + stack.token: 4s\n" in "\n".join(report.conclusion(tuning, row))
+    assert [cells[-1] for cells in report.table(tuning, row)[1:]].count("proposed") == 1
+    assert "token=4s" in "".join(ElementTree.fromstring(report.plot_svg(tuning, row)).itertext())
+
+    searched = {each.seed for each in model.asked if not (is_check(each) or is_split(each))}
+    checks = [each for each in model.asked if is_check(each)]
+    assert searched.isdisjoint(each.seed for each in checks) and all(each.boot_seed is None for each in checks)
+    assert [each.driver for each in checks] == ["virtual", "virtual", "auto"]
+
+
+def test_settings_that_meet_both_demands_are_kept():
+    assert proposed("--rto", "15s", "--pause", "0.5s") == ()
+
+
+@pytest.mark.parametrize(
+    ("options", "words"),
+    [
+        (("--rto", "10s", "--pause", "3s"), "The RTO is met with token=2s, but rs-01 was fenced after a pause of 3 s"),
+        (("--rto", "4s", "--pause", "0.5s"), "Its longest phases: fence 5.0 s"),
+    ],
+)
+def test_an_impossible_demand_is_refused(options, words):
+    tuning = tuning_of(*options)
+    assert tuning.study(Model(), "virtual") is None
+    assert words in "\n".join(report.conclusion(tuning, None))
+
+
+@pytest.mark.parametrize("is_hit", [is_split, is_check, lambda schedule: schedule.driver != "virtual"])
+def test_a_check_that_is_too_slow_leads_to_a_shorter_timeout(is_hit):
+    def change(schedule: Schedule, outcome: Outcome) -> Outcome:
+        return (
+            replace(outcome, failovers=(Duration(15.1),)) if is_hit(schedule) and token_of(schedule) == 4 else outcome
+        )
+
+    assert proposed("--rto", "15s", change=change) == ("stack.token=3s",)
+
+
+@pytest.mark.parametrize("is_hit", [is_check, lambda schedule: schedule.driver != "virtual"])
+def test_a_failover_for_noise_in_a_check_rejects_the_proposal(is_hit):
+    def change(schedule: Schedule, outcome: Outcome) -> Outcome:
+        return replace(outcome, reaction=Reaction(0, "rs-02 was fenced")) if is_hit(schedule) else outcome
+
+    assert proposed("--rto", "15s", change=change) is None
+
+
+@pytest.mark.parametrize("is_hit", [is_split, is_check, lambda schedule: len(schedule.actions) == 1])
+def test_a_timeout_that_is_unsafe_is_never_proposed(is_hit):
+    def change(schedule: Schedule, outcome: Outcome) -> Outcome:
+        return failed(outcome) if is_hit(schedule) and token_of(schedule) != 1 else outcome
+
+    assert proposed("--rto", "15s", change=change) is None
+
+
+def test_a_split_that_is_unsafe_anyway_is_named():
+    tuning = tuning_of("--rto", "15s")
+    row = tuning.study(Model(lambda schedule, outcome: failed(outcome) if is_split(schedule) else outcome), "virtual")
+    assert "with the present settings too: single mount" in "\n".join(report.conclusion(tuning, row))
+
+
+def test_scatter_and_the_error_of_measurement_count_against_the_rto():
+    def scattered(schedule: Schedule, outcome: Outcome) -> Outcome:
+        shorter = tuple(Duration(each.seconds - 2 * (schedule.seed == 1)) for each in outcome.failovers)
+        return replace(outcome, failovers=shorter)
+
+    assert proposed("--rto", "15s", change=scattered) == ("stack.token=3s",)
+    assert proposed("--rto", "15s", change=lambda _, each: replace(each, failover_error_s=2)) == ("stack.token=3s",)
+
+
+@pytest.mark.parametrize(
+    "fields", [{"confirmed": 0}, {"verdict": Verdict.UNKNOWN, "reaction": None}, {"verdict": Verdict.BROKEN}]
+)
+@pytest.mark.parametrize("is_hit", [is_check, is_split, lambda schedule: schedule.full_length])
+def test_a_run_that_decides_nothing_gives_no_proposal(fields, is_hit):
+    with pytest.raises(UndecidedError):
+        proposed("--rto", "15s", change=lambda schedule, each: replace(each, **fields) if is_hit(schedule) else each)
+
+
+def test_only_runs_of_the_workers_driver_are_asked_for():
+    tuning, trials = tuning_of("--rto", "15s"), Trials()
+    assert trials.wanted_by(lambda trials: tuning.study(trials, "uml")) == [] and tuning.next_driver == "virtual"
+    assert len(trials.wanted_by(lambda trials: tuning.study(trials, "virtual"))) == 4
+    with pytest.raises(OutOfTime):
+        tuning.study(trials, "virtual")
+
+
+def test_named_values_are_all_measured():
+    assert proposed("--rto", "20s", "--vary", "stack.token=2.5s,5.5s,9s") == ("stack.token=5.5s",)
+    assert len(named(load_topology("web-iscsi"), ["stack.token"])) == 5
+
+
+@pytest.mark.parametrize(
+    "option",
+    [
+        "fencing.delay.rs-01=0s",
+        "stack.properties.stonith-timeout=1s",
+        "stack.safety_margin=0s",
+        "stack.parameters.commit_delay=1s",
+        "services.web.failover_budget=1h",
+        "boot_time=0s",
+        "stack.secauth=false",
+        "stack.tokn",
+    ],
+)
+def test_only_timeouts_that_protect_no_data_may_be_named(option):
+    with pytest.raises(TuningError, match="--vary"):
+        named(load_topology("web-iscsi"), [option])
+
+
+def test_the_storage_is_tuned_only_if_its_phases_are_long():
+    topology = load_topology("ledger-drbd")
+    assert "drbd" in str(by_timeout(topology, {"detect": 5, "storage": 5}))
+    assert "drbd" not in str(by_timeout(topology, {"detect": 9, "storage": 1}))
+
+
+def test_patroni_keeps_the_limits_of_its_manual():
+    stack = load_topology("pgsql-patroni").stack.model_copy(update={"loop_wait": 10, "retry_timeout": 10})
+    assert stack.with_timeout(15) == {} and stack.with_timeout(20) == {"ttl": 20, "loop_wait": 6, "retry_timeout": 7}
+
+
+def test_the_service_starts_on_the_node_that_is_fenced_last():
+    assert (
+        tuning_of("--rto", "30s", topology="ledger-drbd").candidate(()).topology.preferred_nodes("ledger")[0] == "node2"
+    )
+
+
+@pytest.mark.parametrize("options", [["--pause", "0.1s"], ["--vary", "stack.token=1ms"], ["--service", "none"]])
+def test_bad_input_is_refused_before_anything_runs(options, capsys):
+    assert main(["tune", "web-iscsi", "--rto", "15s", *options]) == 2
+    assert capsys.readouterr().err.splitlines()[-1].strip()
+
+
+@pytest.mark.parametrize(
+    ("react", "expected"),
+    [
+        (lambda log: log, None),
+        (lambda log: log.bmc(7, B).off(7.1, B), Reaction(0, "rs-02 was fenced")),
+        (lambda log: log.bmc(7, B, ok=False), Reaction(0, "the fencing of rs-02 was requested")),
+        (lambda log: log.off(12, A, "watchdog"), Reaction(1, "rs-01 was fenced")),
+        (lambda log: log.off(12, A, "reboot"), Reaction(1, "rs-01 shut down")),
+        (lambda log: log.vip(11, B).vip(11.1, B, False), 1),
+        (lambda log: log.listen(6, A, False).listen(8, A), 0),
+    ],
+)
+def test_the_first_reaction_belongs_to_the_last_action_before_it(react, expected):
+    log = Log().baseline().ready()
+    react(log.add(5, "scenario", None, "chaos.action", number=0).add(10, "scenario", None, "chaos.action", number=1))
+    reaction = first_reaction(History(sorted(log.end(20).events, key=lambda event: event.t_ns), log.topology))
+    assert (reaction.action if isinstance(expected, int) else reaction) == expected
