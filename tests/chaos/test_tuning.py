@@ -236,6 +236,6 @@ def test_bad_input_is_refused_before_anything_runs(options, capsys):
 )
 def test_the_first_reaction_belongs_to_the_last_action_before_it(react, expected):
     log = Log().baseline().ready()
-    react(log.add(5, "scenario", None, "chaos.action", number=0).add(10, "scenario", None, "chaos.action", number=1))
+    react(log.add(5, "scenario", None, "chaos.hit", number=0).add(10, "scenario", None, "chaos.hit", number=1))
     reaction = first_reaction(History(sorted(log.end(20).events, key=lambda event: event.t_ns), log.topology))
     assert (reaction.action if isinstance(expected, int) else reaction) == expected

@@ -12,7 +12,7 @@ from fenceline.chaos.plan import Plan, PlanError, load_plan
 from fenceline.chaos.profile import Profile, load_profile
 from fenceline.chaos.random_stream import RandomStream
 from fenceline.chaos.schedule import topology_of
-from fenceline.cli.commands.nightly import _generators
+from fenceline.cli.commands.nightly import generators
 from fenceline.core.project import current_project
 from fenceline.faults import FAULTS
 from fenceline.faults.compatibility import incompatibility
@@ -130,7 +130,7 @@ def test_an_episode_draws_from_a_few_faults():
 def test_the_boot_seed_chooses_among_the_values_of_a_plan():
     vary = {"web-iscsi": {"stack.token": ["1s", "3s"], "hardware": ["server"]}}
     plan = Plan(topologies=("web-iscsi",), profiles={"power": 1}, vary=vary)
-    generator = _generators(plan, current_project())("web-iscsi", "power")
+    generator = generators(plan, current_project())("web-iscsi", "power")
     tokens = [
         {topology_of(generator.episode(seed, boot, 20, "auto")).stack.token for seed in (1, 2)} for boot in range(8)
     ]
@@ -139,7 +139,7 @@ def test_the_boot_seed_chooses_among_the_values_of_a_plan():
 
 def test_a_bad_value_in_a_plan_is_refused_before_anything_runs(tmp_path: Path):
     with pytest.raises(TopologyError, match="vary.web-iscsi"):
-        _generators(Plan(topologies=("web-iscsi",), vary={"web-iscsi": {"stack.tokn": ["1s"]}}), current_project())
+        generators(Plan(topologies=("web-iscsi",), vary={"web-iscsi": {"stack.tokn": ["1s"]}}), current_project())
     (tmp_path / "plan.yaml").write_text("topologies: [web-iscsi]\nvary: {web: {stack.token: [1s]}}\n")
     with pytest.raises(PlanError, match="'web' is none of the plan's topologies"):
         load_plan(tmp_path / "plan.yaml")

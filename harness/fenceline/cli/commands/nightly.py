@@ -81,7 +81,7 @@ def nightly(args: argparse.Namespace) -> int:
     delete_expired(project, log_progress)
     require_space(folder)
     history = project.runs.parent / NAME
-    generator_for = _generators(plan, project)
+    generator_for = generators(plan, project)
     store = CampaignStore(folder, plan)
     store.check(project.topologies)
     _check_resumption(store, folder, project)
@@ -273,7 +273,7 @@ def _limits(plan: Plan, generator_for: Callable[[str, str], ScheduleGenerator]) 
     return dict(names)
 
 
-def _generators(plan: Plan, project: Project) -> Callable[[str, str], ScheduleGenerator]:
+def generators(plan: Plan, project: Project) -> Callable[[str, str], ScheduleGenerator]:
     """Return a cached function from (topology, profile) to a generator.
 
     All combinations of the plan are loaded now, so that an error is reported before anything is built.
