@@ -14,7 +14,7 @@ from fenceline.chaos.findings.finding import Finding, Violation
 from fenceline.chaos.outcome import Outcome, Reaction
 from fenceline.chaos.schedule import Schedule, topology_of
 from fenceline.chaos.tuning import report
-from fenceline.chaos.tuning.candidates import TuningError, by_timeout, named
+from fenceline.chaos.tuning.candidates import TuningError, named
 from fenceline.chaos.tuning.search import Tuning, UndecidedError
 from fenceline.cli import main, make_parser
 from fenceline.cli.commands.tune import _tuning
@@ -90,7 +90,7 @@ def is_check(schedule: Schedule) -> bool:
 def test_the_longest_timeout_that_meets_the_rto_is_proposed():
     tuning, model = tuning_of("--rto", "15s"), Model()
     row = tuning.study(model, "virtual")
-    assert row.settings == ("stack.token=4s",) and row.pause_s == 3.6 and row.is_pause_limit
+    assert row.settings == ("stack.token=4s",) and row.pause_s == 2 and row.is_pause_limit
     assert "  - stack.token: 1s\n  + stack.token: 4s\n" in "\n".join(report.conclusion(tuning, row))
     assert [cells[-1] for cells in report.table(tuning, row)[1:]].count("proposed") == 1
     assert "token=4s" in "".join(ElementTree.fromstring(report.plot_svg(tuning, row)).itertext())
@@ -98,7 +98,7 @@ def test_the_longest_timeout_that_meets_the_rto_is_proposed():
     searched = {each.seed for each in model.asked if not (is_check(each) or is_split(each))}
     checks = [each for each in model.asked if is_check(each)]
     assert searched.isdisjoint(each.seed for each in checks) and all(each.boot_seed is None for each in checks)
-    assert [each.driver for each in checks] == ["virtual", "virtual", "auto"]
+    assert [each.driver for each in checks] == ["auto", "virtual", "virtual"]
 
 
 def test_settings_that_meet_both_demands_are_kept():
@@ -200,9 +200,20 @@ def test_only_timeouts_that_protect_no_data_may_be_named(option):
 
 
 def test_the_storage_is_tuned_only_if_its_phases_are_long():
-    topology = load_topology("ledger-drbd")
-    assert "drbd" in str(by_timeout(topology, {"detect": 5, "storage": 5}))
-    assert "drbd" not in str(by_timeout(topology, {"detect": 9, "storage": 1}))
+    def waiting(schedule: Schedule, outcome: Outcome) -> Outcome:
+        """The promotion cannot end before DRBD has noticed."""
+        topology = topology_of(schedule)
+        phases = {"detect": 2.2 * topology.stack.token, "fence": 2.0}
+        phases["storage"] = max(0.0, topology.storage.drbd[0].ping_int - sum(phases.values()))
+        failovers = tuple(Duration(sum(phases.values())) for _ in outcome.failovers)
+        return replace(outcome, failovers=failovers, phases=tuple(phases.items()))
+
+    def settings_for(rto: str) -> tuple[str, ...]:
+        tuning = tuning_of("--rto", rto, "--pause", "0", topology="release/tune/drbd-defaults.yaml")
+        return tuning.study(Model(waiting), "virtual").settings
+
+    assert settings_for("7s")[:2] == ("stack.token=2s", "storage.drbd.0.timeout=2s")
+    assert settings_for("11s") == ()
 
 
 def test_patroni_keeps_the_limits_of_its_manual():

@@ -34,18 +34,20 @@ class TuningError(FencelineError):
     status = 2
 
 
-def by_timeout(topology: Topology, phases_s: Mapping[str, float]) -> dict[Settings, float]:
-    """Return the candidates for a failover with ``phases_s``, each with the silence that it tolerates, shortest first.
+def waits_for_storage(phases_s: Mapping[str, float]) -> bool:
+    """Return whether those of the phases of a failover that may wait for the storage's timeouts are long."""
+    return sum(phases_s.get(name, 0.0) for name in _STORAGE_PHASES) >= _LONG_SHARE * sum(phases_s.values())
 
-    A candidate's timeouts are alike: the shortest decides what noise does, and the longest what a failure does.
-    """
-    waits_for_storage = sum(phases_s.get(name, 0.0) for name in _STORAGE_PHASES) >= _LONG_SHARE * sum(phases_s.values())
+
+def by_timeout(topology: Topology, with_storage: bool) -> dict[Settings, float]:
+    """Return the candidates with their timeouts in seconds, shortest first. The storage's are at most as long."""
+    kinds = storage_kinds_in(topology) if with_storage else ()
     candidates: dict[Settings, float] = {}
     for timeout_s in _TIMEOUTS_S:
         values_s = {f"stack.{name}": value for name, value in topology.stack.with_timeout(timeout_s).items()}
         if not values_s:
             continue
-        for kind in storage_kinds_in(topology) if waits_for_storage else ():
+        for kind in kinds:
             values_s |= kind.with_timeout(topology, timeout_s)
         candidates.setdefault(_changes(topology, values_s), timeout_s)
     return candidates

@@ -1,7 +1,7 @@
 """The study (see ``fenceline.chaos.experiment``) that measures candidates, chooses one and checks it.
 
-A longer timeout tolerates more noise and fails over later. So the proposal is the longest that meets the RTO, and a
-bisection finds it. If that one does not survive the noise, no other does.
+A longer timeout tolerates more noise and fails over later. So the proposal is the longest that meets the RTO. If
+that one does not survive the noise, no other does.
 """
 
 from __future__ import annotations
@@ -13,7 +13,7 @@ from pathlib import Path
 from fenceline.chaos.experiment import OutOfTime, Trials, is_no_worse, trial_seed
 from fenceline.chaos.outcome import Outcome
 from fenceline.chaos.schedule import Schedule
-from fenceline.chaos.tuning.candidates import Settings, by_timeout
+from fenceline.chaos.tuning.candidates import Settings, by_timeout, waits_for_storage
 from fenceline.chaos.tuning.schedules import CandidateTrials, Demand, Trial
 from fenceline.core.errors import FencelineError
 from fenceline.model.load import TopologyError
@@ -102,6 +102,7 @@ class Tuning:
     rows: dict[Settings, Row] = field(default_factory=dict)
     activity: str = ""
     next_driver: str = ""
+    _real_time_excess_s: float = 0.0
     _candidates: dict[Settings, CandidateTrials] = field(default_factory=dict)
 
     def candidate(self, settings: Settings) -> CandidateTrials:
@@ -117,7 +118,7 @@ class Tuning:
             OutOfTime: If a run is missing. ``next_driver`` is then its driver.
             UndecidedError: If a run decided nothing.
         """
-        self.rows = {}
+        self.rows, self._real_time_excess_s = {}, 0.0
         runs = _Runs(self, trials, driver)
         for attempt, row in enumerate(self._best_first(runs)):
             if not (row.failure_problem or row.noise_problem):
@@ -133,20 +134,39 @@ class Tuning:
             rows = [self._measured(settings, runs) for settings in self.named if settings]
             yield from sorted(rows, key=lambda row: (row.pause_s or 0.0, row.bound_s), reverse=True)
             return
-        candidates = by_timeout(self.candidate(()).topology, present.phases_s)
-        valid = [settings for settings in candidates if self._is_valid(settings)]
-        ladder = [settings for settings in valid if candidates[settings] < self.demand.rto_s] or valid[:1]
-        low, high = 0, len(ladder)
-        while low < high:
-            middle = (low + high) // 2
-            if self._measured(ladder[middle], runs).failure_problem:
-                high = middle
+        with_storage = waits_for_storage(present.phases_s)
+        low_s, high_s = 0.0, self.demand.rto_s  # the timeouts up to the first meet the RTO, and none from the second
+        ladder = self._ladder(with_storage)
+        if ladder and min(ladder) >= high_s:  # none can, but the table shows by how much the best misses it
+            self._measured(ladder[min(ladder)], runs)
+        while between := [timeout_s for timeout_s in ladder if low_s < timeout_s < high_s]:
+            middle_s = self._next_timeout_s(between, ladder)
+            row = self._measured(ladder[middle_s], runs)
+            if not row.failure_problem:
+                low_s = middle_s
+            elif not with_storage and waits_for_storage(row.phases_s):  # the stack's timeouts had hidden that wait
+                with_storage, ladder = True, self._ladder(True)
             else:
-                low = middle + 1
-        for settings in reversed(ladder[:low]):
-            yield (row := self._measured(settings, runs))
+                high_s = middle_s
+        for timeout_s in sorted((each for each in ladder if each <= low_s), reverse=True):
+            yield (row := self._measured(ladder[timeout_s], runs))
             if row.noise_problem:
                 return
+
+    def _ladder(self, with_storage: bool) -> dict[float, Settings]:
+        candidates = by_timeout(self.candidate(()).topology, with_storage)
+        return {timeout_s: settings for settings, timeout_s in candidates.items() if self._is_valid(settings)}
+
+    def _next_timeout_s(self, timeouts_s: Sequence[float], ladder: dict[float, Settings]) -> float:
+        """Return the one of ``timeouts_s`` that should come nearest to the RTO, going by the last row."""
+        last = list(self.rows.values())[-1]
+        other_phases_s = last.bound_s - self.candidate(last.settings).topology.stack.takeover_timeout_s
+
+        def distance_s(timeout_s: float) -> float:
+            detection_s = self.candidate(ladder[timeout_s]).topology.stack.takeover_timeout_s
+            return abs(other_phases_s + detection_s - self.demand.rto_s)
+
+        return min(timeouts_s, key=distance_s)
 
     def _is_valid(self, settings: Settings) -> bool:
         try:
@@ -207,6 +227,20 @@ class Tuning:
         candidate, name = self.candidate(row.settings), " ".join(row.settings) or "the present settings"
         seeds = [trial_seed(self.base.seed, 1000 * (attempt + 1) + number) for number in range(self.seeds + _SPLITS)]
 
+        checks = [candidate.check(seed) for seed in seeds[_SPLITS:]]
+
+        # This comes first, because agents may take longer on this host, and then do so with every candidate.
+        self.activity = f"checking {name} in real time"
+        if row.times_s[-1] + self._real_time_excess_s > self.demand.rto_s:
+            row.failure_problem = f"it would be too slow in real time, which added {self._real_time_excess_s:.1f} s"
+            return
+        real = Trial(checks[0].schedule.model_copy(update={"driver": self.real_time_driver}), checks[0].noises)
+        outcomes = runs.outcomes([real])
+        if self._passes(row, real, outcomes[0], "a power cut in real time"):
+            self._real_time_excess_s = max(0.0, _downtime_s(outcomes[0]) - row.times_s[-1])
+        if not self._note(row, "in real time", "the noise and a power cut in real time", outcomes):
+            return
+
         self.activity = f"checking {name} with a split"
         splits = [candidate.split(seed) for seed in seeds[:_SPLITS]]
         outcomes = runs.outcomes(splits)
@@ -219,19 +253,9 @@ class Tuning:
             return
 
         self.activity = f"checking {name} with {self.seeds} new seeds"
-        checks = [candidate.check(seed) for seed in seeds[_SPLITS:]]
         outcomes = runs.outcomes(checks)
         self._add_failovers(row, checks, outcomes)
-        if not self._note(
-            row, "with a new seed", f"{self.seeds} new seeds, each with the noise and a power cut", outcomes
-        ):
-            return
-
-        self.activity = f"checking {name} in real time"
-        real = Trial(checks[0].schedule.model_copy(update={"driver": self.real_time_driver}), checks[0].noises)
-        outcomes = runs.outcomes([real])
-        self._passes(row, real, outcomes[0], "a power cut in real time")
-        self._note(row, "in real time", "the same once in real time", outcomes)
+        self._note(row, "with a new seed", f"the noise and a power cut with {self.seeds} new seeds", outcomes)
 
     def _note(self, row: Row, when: str, check: str, outcomes: Sequence[Outcome]) -> bool:
         """Note the result of a check in ``row``, and return whether it has passed all so far."""

@@ -314,6 +314,10 @@ class PacemakerSettings(StackModel):
         return self.token + (1.2 * self.token if self.consensus is None else self.consensus)
 
     @property
+    def takeover_timeout_s(self) -> float:
+        return self.notice_s  # a member that answers before the consensus timeout stays in the new membership
+
+    @property
     def forming_s(self) -> float:
         return self.notice_s
 
