@@ -4,14 +4,15 @@ from __future__ import annotations
 
 from collections.abc import Callable, Sequence
 from dataclasses import replace
+from itertools import pairwise
 from xml.etree import ElementTree
 
 import pytest
 
-from fenceline.chaos.episode import first_reaction
+from fenceline.chaos.episode import first_reaction, last_failover
 from fenceline.chaos.experiment import OutOfTime, Trials
 from fenceline.chaos.findings.finding import Finding, Violation
-from fenceline.chaos.outcome import Outcome, Reaction
+from fenceline.chaos.outcome import Failover, Outcome, Reaction
 from fenceline.chaos.schedule import Schedule, topology_of
 from fenceline.chaos.tuning import report
 from fenceline.chaos.tuning.candidates import TuningError, named
@@ -20,10 +21,10 @@ from fenceline.cli import main, make_parser
 from fenceline.cli.commands.tune import _tuning
 from fenceline.core.project import current_project
 from fenceline.judge.timeline.history import History
+from fenceline.model.event import EpisodeAction, events_of
 from fenceline.model.load import load_topology
-from fenceline.model.verdict import Verdict
-from fenceline.report.stats import Duration
-from tests.judge.logs import A, B, Log
+from fenceline.model.verdict import Incident, Verdict
+from tests.judge.logs import A, B, Log, ns
 
 Change = Callable[[Schedule, Outcome], Outcome]
 
@@ -55,8 +56,7 @@ class Model(Trials):
             Verdict.PASS,
             "",
             confirmed=len(actions),
-            failovers=() if number is None else (Duration(2.2 * token_s + 5),),
-            phases=(("detect", 2.2 * token_s), ("fence", 5.0)),
+            last_failover=Failover(2.2 * token_s + 5, 0.0, (("detect", 2.2 * token_s), ("fence", 5.0))),
             reaction=None if number is None else Reaction(number, "rs-01 was fenced"),
         )
 
@@ -122,7 +122,7 @@ def test_an_impossible_demand_is_refused(options, words):
 def test_a_check_that_is_too_slow_leads_to_a_shorter_timeout(is_hit):
     def change(schedule: Schedule, outcome: Outcome) -> Outcome:
         return (
-            replace(outcome, failovers=(Duration(15.1),)) if is_hit(schedule) and token_of(schedule) == 4 else outcome
+            replace(outcome, last_failover=Failover(15.1)) if is_hit(schedule) and token_of(schedule) == 4 else outcome
         )
 
     assert proposed("--rto", "15s", change=change) == ("stack.token=3s",)
@@ -152,11 +152,30 @@ def test_a_split_that_is_unsafe_anyway_is_named():
 
 def test_scatter_and_the_error_of_measurement_count_against_the_rto():
     def scattered(schedule: Schedule, outcome: Outcome) -> Outcome:
-        shorter = tuple(Duration(each.seconds - 2 * (schedule.seed == 1)) for each in outcome.failovers)
-        return replace(outcome, failovers=shorter)
+        return replace(outcome, last_failover=Failover(outcome.last_failover.seconds - 2 * (schedule.seed == 1)))
 
-    assert proposed("--rto", "15s", change=scattered) == ("stack.token=3s",)
-    assert proposed("--rto", "15s", change=lambda _, each: replace(each, failover_error_s=2)) == ("stack.token=3s",)
+    def inexact(schedule: Schedule, outcome: Outcome) -> Outcome:
+        return replace(outcome, last_failover=replace(outcome.last_failover, error_s=2))
+
+    assert proposed("--rto", "15s", change=scattered) == proposed("--rto", "15s", change=inexact) == ("stack.token=3s",)
+
+
+def test_a_power_cut_comes_at_any_phase_of_the_advertisements():
+    candidate = tuning_of("--rto", "5s", topology="release/tune/keepalived-defaults.yaml").candidate(())
+    cuts_s = sorted(candidate.power_cut(number, 3).schedule.actions[0].at % 1 for number in range(3))
+    assert [later - earlier for earlier, later in pairwise(cuts_s)] == pytest.approx([1 / 3, 1 / 3], abs=0.02)
+    last_two = (candidate.check(seed).schedule.actions[-2:] for seed in range(30))
+    assert {int((cut.at - pause.at) % 1 * 4) for pause, cut in last_two} == {0, 1, 2, 3}
+
+
+def test_the_failover_is_the_longest_incident_of_the_last_action():
+    def incident(start_s: int, end_s: int | None, seconds: float) -> Incident:
+        return Incident("web", ns(start_s), end_s and ns(end_s), seconds, 0.1, uncharged_s=0.4)
+
+    actions = list(events_of(EpisodeAction, Log().add(30, "scenario", None, "chaos.hit", number=0).events))
+    noise, cut, other = incident(1, 21, 20), incident(29, 38, 9), incident(31, 33, 2)
+    assert last_failover([noise, cut, other], actions) == Failover(9, 0.5)
+    assert last_failover([noise], actions) is None and last_failover([incident(1, None, 50)], actions).seconds == 50
 
 
 @pytest.mark.parametrize(
@@ -205,8 +224,7 @@ def test_the_storage_is_tuned_only_if_its_phases_are_long():
         topology = topology_of(schedule)
         phases = {"detect": 2.2 * topology.stack.token, "fence": 2.0}
         phases["storage"] = max(0.0, topology.storage.drbd[0].ping_int - sum(phases.values()))
-        failovers = tuple(Duration(sum(phases.values())) for _ in outcome.failovers)
-        return replace(outcome, failovers=failovers, phases=tuple(phases.items()))
+        return replace(outcome, last_failover=Failover(sum(phases.values()), 0.0, tuple(phases.items())))
 
     def settings_for(rto: str) -> tuple[str, ...]:
         tuning = tuning_of("--rto", rto, "--pause", "0", topology="release/tune/drbd-defaults.yaml")

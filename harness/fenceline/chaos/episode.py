@@ -19,7 +19,7 @@ from pathlib import Path
 from fenceline.chaos.executor import ScheduleExecutor
 from fenceline.chaos.findings.incidents import findings_of
 from fenceline.chaos.history import ChaosHistory
-from fenceline.chaos.outcome import InterruptedAfterVerdict, Outcome, Reaction
+from fenceline.chaos.outcome import Failover, InterruptedAfterVerdict, Outcome, Reaction
 from fenceline.chaos.schedule import SCHEDULE_FILE, Schedule, check_schedule, dump_schedule, service_of, topology_of
 from fenceline.core.disk_space import DiskFullError, is_full, reporting_full_disk, require_space
 from fenceline.core.errors import FencelineError
@@ -41,7 +41,7 @@ from fenceline.model.event import (
 )
 from fenceline.model.load import load_with_overrides
 from fenceline.model.topology import Topology
-from fenceline.model.verdict import Judgement, Verdict
+from fenceline.model.verdict import Incident, Judgement, Verdict
 from fenceline.report.tables import failover_durations, redundancy_duration
 from fenceline.scenario.context import ScenarioContext
 from fenceline.scenario.pool import ClusterPool
@@ -273,7 +273,6 @@ def outcome_of(judgement: Judgement, context: ScenarioContext) -> Outcome:
     # A safety violation gives FAIL even if the harness failed too. Accepting the violation must not hide that failure.
     results = judgement.results if judgement.verdict is Verdict.FAIL else ()
     violated = tuple(result.check for result in results if result.verdict is Verdict.FAIL)
-    longest = max(judgement.failovers, key=lambda incident: incident.seconds, default=None)
     return Outcome(
         verdict=judgement.verdict,
         reason=judgement.reason,
@@ -287,8 +286,7 @@ def outcome_of(judgement: Judgement, context: ScenarioContext) -> Outcome:
         ),
         trace=tuple(next((event.trace for event in reversed(events) if isinstance(event, EpisodeEnd)), ())),
         failovers=tuple(failover_durations(judgement)),
-        phases=tuple((phase.name, phase.seconds) for phase in longest.phases) if longest else (),
-        failover_error_s=max((each.plus_minus + each.uncharged_s for each in judgement.failovers), default=0.0),
+        last_failover=last_failover(judgement.failovers, list(events_of(EpisodeAction, events))),
         reaction=first_reaction(History(events, context.cluster.topology)) if context.has_cluster else None,
         redundancy=redundancy_duration(judgement),
         seconds=float(judgement.figures.get("seconds", 0.0)),
@@ -296,6 +294,17 @@ def outcome_of(judgement: Judgement, context: ScenarioContext) -> Outcome:
             f"{result.check}: {result.reason}" for result in results if result.verdict is Verdict.BROKEN
         ),
     )
+
+
+def last_failover(incidents: Sequence[Incident], actions: Sequence[EpisodeAction]) -> Failover | None:
+    """Return the longest of the ``incidents`` that were not over when the last of the ``actions`` began."""
+    since_ns = max((action.t_ns for action in actions), default=0)
+    failovers = [
+        Failover(each.seconds, each.plus_minus + each.uncharged_s, tuple((p.name, p.seconds) for p in each.phases))
+        for each in incidents
+        if each.end_ns is None or each.end_ns > since_ns
+    ]
+    return max(failovers, key=lambda failover: failover.seconds + failover.error_s, default=None)
 
 
 def first_reaction(history: History) -> Reaction | None:

@@ -20,6 +20,7 @@ _MAX_JSON_BYTES = 2**20
 _MAX_SECONDS = 1e9
 _MAX_FAILOVERS = 10_000
 _MAX_FINDINGS = 1000
+_Seconds = Annotated[float, Field(ge=-_MAX_SECONDS, le=_MAX_SECONDS)]
 
 
 @dataclass(frozen=True)
@@ -28,6 +29,15 @@ class Reaction:
 
     action: Annotated[int, Field(ge=0)]
     text: SingleLine
+
+
+@dataclass(frozen=True)
+class Failover:
+    """A downtime of ``seconds``, which may be too low by ``error_s``, and (name, seconds) for each of its phases."""
+
+    seconds: _Seconds
+    error_s: _Seconds = 0.0
+    phases: tuple[tuple[SingleLine, _Seconds], ...] = ()
 
 
 @dataclass(frozen=True)
@@ -42,8 +52,7 @@ class Outcome:
             state is a ``fenceline.chaos.states.State``.
         trace: The sequence of states that the cluster went through.
         failovers: The downtime of each incident.
-        phases: (name, seconds) for the phases of the longest incident.
-        failover_error_s: By how much a downtime may be too low: its error bound, and computing that was left out.
+        last_failover: The longest incident that was not over when the last action began, if any.
         reaction: The first thing that the cluster did to a node or a service, if any.
         redundancy: The time until redundancy was restored, if it was lost.
         seconds: The episode's duration, including the cluster's start.
@@ -65,8 +74,7 @@ class Outcome:
     findings: tuple[Finding, ...] = ()
     harness_error: str = ""
     full_folder: str = ""
-    phases: tuple[tuple[SingleLine, float], ...] = ()
-    failover_error_s: Annotated[float, Field(ge=0, le=_MAX_SECONDS)] = 0.0
+    last_failover: Failover | None = None
     reaction: Reaction | None = None
 
     @property

@@ -76,13 +76,11 @@ class CandidateTrials:
     def power_cut(self, number: int, count: int) -> Trial:
         """Return the run ``number`` of ``count`` power cuts, which start from one formed cluster.
 
-        They are spread over time, because the failover time depends on the phase of the cluster's timers.
+        The failover time depends on the phase of the heartbeats. The cuts are spread evenly over their interval, both if
+        that is about the member timeout and if it is a third of it.
         """
-        offset_s = (
-            self.topology.stack.member_timeout_s
-            * (number + RandomStream(self._base.seed, "phase").below(100) / 100)
-            / count
-        )
+        step_s = self.topology.stack.member_timeout_s * (1 / 3 + 1 / (3 * count))
+        offset_s = self._offset_s(self._base.seed) + number * step_s
         return self._trial((), _POWER_CUT, trial_seed(self._base.seed, number), offset_s, self._base.seed)
 
     def growing_noise(self) -> Trial:
@@ -146,6 +144,8 @@ class CandidateTrials:
                 actions.append({"fault": fault, "with": parameters, "at": at_s, "for": lasts_s})
             at_s = round(at_s + noise.seconds + (_GAP_S if number < len(demanded) else self._rest_s), 2)
         if failure:
+            # A node sends a heartbeat as soon as a pause ends, so the phase would be the same with every seed.
+            at_s = round(at_s + (self._offset_s(seed + 1) if noises else 0.0), 2)
             actions.append({"fault": failure[0], "with": failure[1], "at": at_s})
         update = {"seed": seed, "length": at_s + 1, "full_length": not failure}
         schedule = self._base.model_copy(update=update).with_actions(list(map(Action.model_validate, actions)))

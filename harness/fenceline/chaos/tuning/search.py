@@ -11,7 +11,7 @@ from dataclasses import dataclass, field
 from pathlib import Path
 
 from fenceline.chaos.experiment import OutOfTime, Trials, is_no_worse, trial_seed
-from fenceline.chaos.outcome import Outcome
+from fenceline.chaos.outcome import Failover, Outcome
 from fenceline.chaos.schedule import Schedule
 from fenceline.chaos.tuning.candidates import Settings, by_timeout, waits_for_storage
 from fenceline.chaos.tuning.schedules import CandidateTrials, Demand, Trial
@@ -41,7 +41,7 @@ class Row:
     """What is known about the candidate ``settings``. The present settings are ().
 
     Attributes:
-        failovers: The runs in virtual time with a power cut.
+        failovers: Those after a power cut in virtual time.
         pause_s: The longest pause that caused no failover, or None if other noise came first.
         is_pause_limit: Whether a longer pause did cause one.
         noise_problem: What the demanded noise caused, or "".
@@ -51,7 +51,7 @@ class Row:
     """
 
     settings: Settings
-    failovers: list[Outcome] = field(default_factory=list)
+    failovers: list[Failover] = field(default_factory=list)
     pause_s: float | None = None
     is_pause_limit: bool = False
     noise_problem: str = ""
@@ -62,7 +62,7 @@ class Row:
     @property
     def times_s(self) -> list[float]:
         """The failover time of each run, the shortest first."""
-        return sorted(map(_downtime_s, self.failovers))
+        return sorted(failover.seconds for failover in self.failovers)
 
     @property
     def bound_s(self) -> float:
@@ -71,13 +71,13 @@ class Row:
         The time is roughly uniform over the phases of the timers. The longest of n samples is on average one n-1st of
         their range below the limit. Twice that is added, and the error of measurement.
         """
-        times_s, error_s = self.times_s, max(outcome.failover_error_s for outcome in self.failovers)
+        times_s, error_s = self.times_s, max(failover.error_s for failover in self.failovers)
         return times_s[-1] + 2 * (times_s[-1] - times_s[0]) / (len(times_s) - 1) + error_s
 
     @property
     def phases_s(self) -> dict[str, float]:
         """The phases of the longest failover."""
-        return dict(max(self.failovers, key=_downtime_s).phases)
+        return dict(max(self.failovers, key=lambda failover: failover.seconds).phases)
 
 
 @dataclass
@@ -204,7 +204,7 @@ class Tuning:
         """Add runs that end with a power cut. Noise may precede it."""
         for trial, outcome in zip(trials, outcomes, strict=True):
             if self._passes(row, trial, outcome, "a power cut") or not row.failovers[1:]:
-                row.failovers.append(outcome)
+                row.failovers.append(_failover(outcome))
         if not row.failure_problem and row.bound_s > self.demand.rto_s:
             row.failure_problem = TOO_SLOW
 
@@ -237,7 +237,7 @@ class Tuning:
         real = Trial(checks[0].schedule.model_copy(update={"driver": self.real_time_driver}), checks[0].noises)
         outcomes = runs.outcomes([real])
         if self._passes(row, real, outcomes[0], "a power cut in real time"):
-            self._real_time_excess_s = max(0.0, _downtime_s(outcomes[0]) - row.times_s[-1])
+            self._real_time_excess_s = max(0.0, _failover(outcomes[0]).seconds - row.times_s[-1])
         if not self._note(row, "in real time", "the noise and a power cut in real time", outcomes):
             return
 
@@ -259,10 +259,8 @@ class Tuning:
 
     def _note(self, row: Row, when: str, check: str, outcomes: Sequence[Outcome]) -> bool:
         """Note the result of a check in ``row``, and return whether it has passed all so far."""
-        longest_s = max(_downtime_s(outcome) for outcome in outcomes)
-        if not row.failure_problem and any(
-            _downtime_s(each) + each.failover_error_s > self.demand.rto_s for each in outcomes
-        ):
+        longest_s = max(failover.seconds + failover.error_s for failover in map(_failover, outcomes))
+        if not row.failure_problem and longest_s > self.demand.rto_s:
             row.failure_problem = f"it is too slow {when}: {longest_s:.1f} s"
         row.checks.append(f"{check}: down for at most {longest_s:.1f} s")
         return not (row.failure_problem or row.noise_problem)
@@ -284,6 +282,6 @@ class _Runs:
         return self.trials.outcomes(schedules)
 
 
-def _downtime_s(outcome: Outcome) -> float:
-    """Return the longest downtime of a run. If the service did not return, that is a lower bound and the run failed."""
-    return max((failover.seconds for failover in outcome.failovers), default=0.0)
+def _failover(outcome: Outcome) -> Failover:
+    """Return what the failure at the end of a run cost. If the service did not return, the run has failed."""
+    return outcome.last_failover or Failover(0.0)
