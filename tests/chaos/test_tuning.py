@@ -21,7 +21,6 @@ from fenceline.cli import main, make_parser
 from fenceline.cli.commands.tune import _tuning
 from fenceline.core.project import current_project
 from fenceline.judge.timeline.history import History
-from fenceline.model.event import EpisodeAction, events_of
 from fenceline.model.load import load_topology
 from fenceline.model.verdict import Incident, Verdict
 from tests.judge.logs import A, B, Log, ns
@@ -172,10 +171,19 @@ def test_the_failover_is_the_longest_incident_of_the_last_action():
     def incident(start_s: int, end_s: int | None, seconds: float) -> Incident:
         return Incident("web", ns(start_s), end_s and ns(end_s), seconds, 0.1, uncharged_s=0.4)
 
-    actions = list(events_of(EpisodeAction, Log().add(30, "scenario", None, "chaos.hit", number=0).events))
+    actions = Log().add(30, "scenario", None, "chaos.hit", number=0).add(50, "scenario", None, "healing").events
     noise, cut, other = incident(1, 21, 20), incident(29, 38, 9), incident(31, 33, 2)
     assert last_failover([noise, cut, other], actions) == Failover(9, 0.5)
-    assert last_failover([noise], actions) is None and last_failover([incident(1, None, 50)], actions).seconds == 50
+    assert last_failover([noise], actions) is None and last_failover([incident(1, None, 50)], actions).needed_healing
+    assert last_failover([cut, incident(45, 51, 6)], actions).needed_healing
+
+
+@pytest.mark.parametrize("is_hit", [is_split, is_check, lambda schedule: len(schedule.actions) == 1])
+def test_a_service_that_returns_only_with_the_lost_node_meets_no_rto(is_hit):
+    def change(schedule: Schedule, outcome: Outcome) -> Outcome:
+        return replace(outcome, last_failover=Failover(9, needed_healing=True)) if is_hit(schedule) else outcome
+
+    assert proposed("--rto", "15s", change=change) is None
 
 
 @pytest.mark.parametrize(

@@ -12,6 +12,7 @@ from __future__ import annotations
 
 import contextlib
 import json
+import math
 from collections.abc import Callable, Sequence
 from dataclasses import replace
 from pathlib import Path
@@ -33,7 +34,9 @@ from fenceline.judge.verdict import load_run
 from fenceline.model.event import (
     EpisodeAction,
     EpisodeEnd,
+    Event,
     FaultConfirmed,
+    Healing,
     PoweredOff,
     events_of,
     is_event,
@@ -286,7 +289,7 @@ def outcome_of(judgement: Judgement, context: ScenarioContext) -> Outcome:
         ),
         trace=tuple(next((event.trace for event in reversed(events) if isinstance(event, EpisodeEnd)), ())),
         failovers=tuple(failover_durations(judgement)),
-        last_failover=last_failover(judgement.failovers, list(events_of(EpisodeAction, events))),
+        last_failover=last_failover(judgement.failovers, events),
         reaction=first_reaction(History(events, context.cluster.topology)) if context.has_cluster else None,
         redundancy=redundancy_duration(judgement),
         seconds=float(judgement.figures.get("seconds", 0.0)),
@@ -296,15 +299,21 @@ def outcome_of(judgement: Judgement, context: ScenarioContext) -> Outcome:
     )
 
 
-def last_failover(incidents: Sequence[Incident], actions: Sequence[EpisodeAction]) -> Failover | None:
-    """Return the longest of the ``incidents`` that were not over when the last of the ``actions`` began."""
-    since_ns = max((action.t_ns for action in actions), default=0)
+def last_failover(incidents: Sequence[Incident], events: Sequence[Event]) -> Failover | None:
+    """Return the worst of the ``incidents`` that were not over when the last action among ``events`` began."""
+    since_ns = max((action.t_ns for action in events_of(EpisodeAction, events)), default=0)
+    healing_ns = min((healing.t_ns for healing in events_of(Healing, events)), default=math.inf)
     failovers = [
-        Failover(each.seconds, each.plus_minus + each.uncharged_s, tuple((p.name, p.seconds) for p in each.phases))
-        for each in incidents
-        if each.end_ns is None or each.end_ns > since_ns
+        Failover(
+            incident.seconds,
+            incident.plus_minus + incident.uncharged_s,
+            tuple((phase.name, phase.seconds) for phase in incident.phases),
+            incident.end_ns is None or healing_ns < incident.end_ns,
+        )
+        for incident in incidents
+        if incident.end_ns is None or incident.end_ns > since_ns
     ]
-    return max(failovers, key=lambda failover: failover.seconds + failover.error_s, default=None)
+    return max(failovers, key=lambda each: (each.needed_healing, each.seconds + each.error_s), default=None)
 
 
 def first_reaction(history: History) -> Reaction | None:

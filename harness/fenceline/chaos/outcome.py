@@ -33,11 +33,15 @@ class Reaction:
 
 @dataclass(frozen=True)
 class Failover:
-    """A downtime of ``seconds``, which may be too low by ``error_s``, and (name, seconds) for each of its phases."""
+    """A downtime of ``seconds``, which may be too low by ``error_s``, and (name, seconds) for each of its phases.
+
+    If it ``needed_healing``, the service was still down when the faults were healed, so it did not fail over at all.
+    """
 
     seconds: _Seconds
     error_s: _Seconds = 0.0
     phases: tuple[tuple[SingleLine, _Seconds], ...] = ()
+    needed_healing: bool = False
 
 
 @dataclass(frozen=True)

@@ -76,8 +76,8 @@ class CandidateTrials:
     def power_cut(self, number: int, count: int) -> Trial:
         """Return the run ``number`` of ``count`` power cuts, which start from one formed cluster.
 
-        The failover time depends on the phase of the heartbeats. The cuts are spread evenly over their interval, both if
-        that is about the member timeout and if it is a third of it.
+        The failover time depends on the phase of the heartbeats. The cuts are spread evenly over their interval,
+        both if that is about the member timeout and if it is a third of it.
         """
         step_s = self.topology.stack.member_timeout_s * (1 / 3 + 1 / (3 * count))
         offset_s = self._offset_s(self._base.seed) + number * step_s

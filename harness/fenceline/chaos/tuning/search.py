@@ -220,7 +220,11 @@ class Tuning:
             raise UndecidedError(outcome)
         if outcome.confirmed < len(trial.schedule.actions):
             raise UndecidedError(outcome, "a fault had no effect")
-        return True
+        if _failover(outcome).needed_healing:  # that passes if too little of the cluster is left
+            row.failure_problem = (
+                f"after {failure}, the service stays down until the fault is healed ({outcome.folder})"
+            )
+        return not row.failure_problem
 
     def _check(self, row: Row, runs: _Runs, attempt: int) -> None:
         """Check ``row`` with seeds that had no part in choosing it."""
@@ -283,5 +287,5 @@ class _Runs:
 
 
 def _failover(outcome: Outcome) -> Failover:
-    """Return what the failure at the end of a run cost. If the service did not return, the run has failed."""
+    """Return what the failure at the end of a run cost."""
     return outcome.last_failover or Failover(0.0)
