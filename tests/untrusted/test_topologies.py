@@ -39,6 +39,8 @@ GUEST_PATHS = {
 HOST_PATHS = {
     "stack.config": lambda path: {"stack": {"config": path}},
     "guest.debs": lambda path: {"guest": {"debs": path}},
+    "guest.files./a": lambda path: {"guest": {"files": {"/a": {"source": path}}}},
+    "rs-01.guest.files./a": lambda path: {"nodes": {"rs-01": {"guest": {"files": {"/a": {"source": path}}}}}},
     "upgrade.debs": lambda path: {"upgrade": {"debs": [path]}},
     "guest.sources": lambda path: {"guest": {"sources": [f"deb [trusted=yes] file:{path} ./"]}},
     "upgrade.sources": lambda path: {"upgrade": {"sources": [f"deb [signed-by={path}/secret] http://a b main"]}},

@@ -7,7 +7,6 @@ Files and boot commands go into the seed, the data with which a machine is set u
 from __future__ import annotations
 
 import shlex
-from pathlib import Path
 
 from fenceline.applications.resource_agent import prepare_agent
 from fenceline.guest.seed import SeedDisk
@@ -51,13 +50,11 @@ def seed_declared(seed: SeedDisk, topology: Topology, name: str) -> None:
 
 
 def _seed_project_files(seed: SeedDisk, path: str, files: ProjectFiles, placeholders: dict[str, str]) -> None:
-    for entry in files.entries():
-        # As with cp, a path that ends in "/" is the folder for a single file.
-        name = entry.name or (f"/{Path(files.source).name}" if path.endswith("/") else "")
+    for entry in files.entries_at(path):
         if entry.content is None:
-            seed.setup.append(f"mkdir -p -m {entry.mode:o} {shlex.quote(path.rstrip('/') + entry.name)}")
+            seed.setup.append(f"mkdir -p -m {entry.mode:o} {shlex.quote(entry.name)}")
         else:
-            seed.add(path.rstrip("/") + name, _with_placeholders(entry.content, placeholders), entry.mode)
+            seed.add(entry.name, _with_placeholders(entry.content, placeholders), entry.mode)
 
 
 def _with_placeholders(content: bytes, placeholders: dict[str, str]) -> bytes:

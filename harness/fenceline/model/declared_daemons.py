@@ -12,14 +12,14 @@ from collections.abc import Mapping
 from pathlib import Path
 from typing import Annotated, Any, ClassVar, Literal
 
-from pydantic import AfterValidator, BeforeValidator, Discriminator, Field, Tag, model_validator
+from pydantic import AfterValidator, BeforeValidator, Field, model_validator
 
 from fenceline.core.errors import FencelineError
 from fenceline.core.registry import Registry
 from fenceline.core.spelling import similar_words
 from fenceline.model.documents import read_mapping
 from fenceline.model.login import Login
-from fenceline.model.project_files import ProjectFiles, with_sources
+from fenceline.model.project_files import FileContent, with_sources
 from fenceline.model.strict import AbsoluteGuestPath, GuestPath, Mountpoint, Name, SingleLine, Strict
 from fenceline.model.units import Duration, Size
 
@@ -108,13 +108,6 @@ class Records(Strict):
         if any(RECORD_MARKER in text for text in self.read.texts):
             raise ValueError(f"read must return all records, and so cannot use {RECORD_MARKER}")
         return self
-
-
-#: The content of a file on the nodes. With the discriminator, an error is reported for one alternative only.
-FileContent = Annotated[
-    Annotated[str, Tag("text")] | Annotated[ProjectFiles, Tag("project")],
-    Discriminator(lambda value: "project" if isinstance(value, dict | ProjectFiles) else "text"),
-]
 
 
 class LocalDisk(Strict):

@@ -10,6 +10,7 @@ from typing import Annotated, Any, Literal, Self
 from pydantic import BeforeValidator, Field, SerializerFunctionWrapHandler, model_serializer, model_validator
 
 from fenceline.model.apt_source import AptSourceLine
+from fenceline.model.project_files import FileContent
 from fenceline.model.release import Release
 from fenceline.model.strict import AbsoluteGuestPath, SingleLine, Strict
 
@@ -43,7 +44,10 @@ class Guest(Strict):
     sources: tuple[AptSourceLine, ...] = Field(
         (), description="additional repositories, as lines of apt's sources.list: deb [trusted=yes] URI SUITE COMPONENT"
     )
-    files: dict[AbsoluteGuestPath, str] = Field(default_factory=dict, description="files in the image, by their path")
+    files: dict[AbsoluteGuestPath, FileContent] = Field(
+        default_factory=dict,
+        description="files in the image, by their path: a text, or {source: PATH} for a file or folder of the project",
+    )
     run: tuple[str, ...] = Field(
         (), description="shell commands that run last in the image build; no daemon that they start survives the build"
     )

@@ -62,8 +62,16 @@ def provisioning_rights(topology: TopologyFields) -> list[str]:
     return [field for field, (kind, _) in executable_fields(topology).items() if kind in ("ansible", "hosts", "image")]
 
 
+def _image_files(topology: TopologyFields) -> Iterator[tuple[str, ProjectFiles]]:
+    for field, guest in _guests(topology):
+        for path, content in guest.files.items():
+            if isinstance(content, ProjectFiles):
+                yield f"{field}.files.{path}", content
+
+
 def image_paths(topology: TopologyFields) -> Iterator[tuple[str, str]]:
     """Yield (field, path) for each host file or folder that a guest image is made from."""
+    yield from ((field, files.source) for field, files in _image_files(topology))
     for field, guest in _guests(topology):
         yield from ((f"{field}.debs", path) for path in guest.debs)
         yield from ((f"{field}.sources", path) for line in guest.sources for path in source_paths(line))
@@ -72,7 +80,12 @@ def image_paths(topology: TopologyFields) -> Iterator[tuple[str, str]]:
 
 
 def project_files(topology: TopologyFields) -> Iterator[tuple[str, ProjectFiles]]:
-    """Yield (field, files) for each file or folder of the project that a resource puts on the nodes."""
+    """Yield (field, files) for each file or folder of the project that a guest or a resource puts on the nodes."""
+    yield from _image_files(topology)
+    yield from _resource_files(topology)
+
+
+def _resource_files(topology: TopologyFields) -> Iterator[tuple[str, ProjectFiles]]:
     for name, service in topology.services.items():
         for index, resource in enumerate(service.group):
             if not isinstance(resource, AgentResource):
@@ -85,7 +98,7 @@ def project_files(topology: TopologyFields) -> Iterator[tuple[str, ProjectFiles]
 def host_paths(topology: TopologyFields) -> Iterator[tuple[str, str]]:
     """Yield (field, path) for each host file or folder that ``topology`` names."""
     yield from image_paths(topology)
-    yield from ((field, files.source) for field, files in project_files(topology))
+    yield from ((field, files.source) for field, files in _resource_files(topology))
     if config := topology.stack.config_folder:
         yield "stack.config", config
     if (provision := topology.provision) is not None:

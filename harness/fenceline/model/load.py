@@ -322,22 +322,20 @@ def load_with_overrides(
     for key in (key for key, service in topology.services.items() if service.is_probed is not None):
         raise TopologyError(f"{origin}: services.{key}.is_probed: only Fenceline sets this field: remove it")
     check_paths(host_paths(topology), [*folders, TOPOLOGY_DIR] if path.parent == TOPOLOGY_DIR else folders, origin)
-    return _with_file_hashes(topology, origin)
+    _hash_files(topology, origin)
+    return topology
 
 
-def _with_file_hashes(topology: Topology, origin: str) -> Topology:
-    """Return ``topology`` with the current hash of each of its project files, whose paths have been checked."""
-    hashes, problems = {}, []
+def _hash_files(topology: Topology, origin: str) -> None:
+    """Set the hash of each project file of the newly parsed ``topology``, whose paths have been checked."""
+    problems = []
     for field, files in project_files(topology):
         try:
-            hashes[files.source] = files.current_hash()
+            # In place: a topology that is dumped and parsed again forgets which fields were left unset.
+            object.__setattr__(files, "sha256", files.current_hash())
         except FencelineError as error:
             problems.append(f"{field}: {error}")
     _refuse(origin, problems)
-    if not hashes:
-        return topology
-    raw = json.loads(topology.model_dump_json())
-    return parse_topology(with_all_sources(raw, lambda source: {"sha256": hashes[source]}), origin)
 
 
 def load_blank_topology(name: str, project_folders: Sequence[Path]) -> Topology:
@@ -363,6 +361,7 @@ def _blank_topology(
     blank = parse_topology(blank_form(raw), origin, path, changes)
     assert blank.provision is not None
     check_paths(host_paths(blank), named_folders(path.parent, project_folders), origin)
+    _hash_files(blank, origin)
     is_own = real_path(path.absolute().parent) in [real_path(known) for known in (*project_folders, TOPOLOGY_DIR)]
     try:
         key = provision_key(blank) if is_own or ALLOW_EXECUTABLE.is_given or not provisioning_rights(blank) else None

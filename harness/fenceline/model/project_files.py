@@ -10,10 +10,10 @@ import hashlib
 import os
 import stat
 from collections.abc import Callable, Mapping
-from dataclasses import dataclass
-from typing import Any
+from dataclasses import dataclass, replace
+from typing import Annotated, Any
 
-from pydantic import Field
+from pydantic import Discriminator, Field, Tag
 
 from fenceline.core.errors import FencelineError
 from fenceline.model.strict import SingleLine, Strict
@@ -56,6 +56,22 @@ class ProjectFiles(Strict):
             raise FencelineError(f"{self.source} has changed since the topology was read: run again")
         return entries
 
+    def entries_at(self, path: str) -> list[Entry]:
+        """Return the ``entries``, each named by its path on a node that gets them at ``path``."""
+        # As with cp, a path that ends in "/" is the folder for a single file.
+        own_name = f"/{os.path.basename(self.source)}" if path.endswith("/") else ""
+        return [
+            replace(entry, name=path.rstrip("/") + (entry.name or ("" if entry.content is None else own_name)))
+            for entry in self.entries()
+        ]
+
+
+#: The content of a file on the nodes. With the discriminator, an error is reported for one alternative only.
+FileContent = Annotated[
+    Annotated[str, Tag("text")] | Annotated[ProjectFiles, Tag("project")],
+    Discriminator(lambda value: "project" if isinstance(value, dict | ProjectFiles) else "text"),
+]
+
 
 def _hash(entries: list[Entry]) -> str:
     listing = [
@@ -95,7 +111,7 @@ def _read(source: str) -> list[Entry]:
 
 
 def with_sources(resource: Any, change: Callable[[str], Mapping[str, str]]) -> Any:
-    """Return the unvalidated ``resource`` with ``change(source)`` merged into each of its files that has a source."""
+    """Return the unvalidated ``resource`` or guest with ``change(source)`` merged into each file with a source."""
     if not isinstance(resource, dict) or not isinstance(resource.get("files"), dict):
         return resource
     files = {
@@ -108,7 +124,15 @@ def with_sources(resource: Any, change: Callable[[str], Mapping[str, str]]) -> A
 
 
 def with_all_sources(topology: dict[str, Any], change: Callable[[str], Mapping[str, str]]) -> dict[str, Any]:
-    """Return the unvalidated ``topology`` after ``with_sources`` for each of its resources."""
+    """Return the unvalidated ``topology`` after ``with_sources`` for each of its guests and resources."""
+    topology = topology | {key: with_sources(topology[key], change) for key in ("guest", "upgrade") if key in topology}
+    if isinstance(topology.get("nodes"), dict):
+        topology["nodes"] = {
+            name: node | {"guest": with_sources(node["guest"], change)}
+            if isinstance(node, dict) and "guest" in node
+            else node
+            for name, node in topology["nodes"].items()
+        }
     if not isinstance(topology.get("services"), dict):
         return topology
     services = {

@@ -171,6 +171,8 @@ def provision_key(blank: Topology) -> str:
     machines = blank.model_dump(mode="json", include={"name", "nodes", "networks", "storage", "fencing"})
     for node, guest in zip(machines["nodes"].values(), guests, strict=True):
         node["guest"] = guest.model_dump(mode="json") | {"debs": [tree_hash(Path(path)) for path in guest.debs]}
+        for path, content in guest.files.items():
+            node["guest"]["files"][path] = content if isinstance(content, str) else content.sha256
         node["guest"] |= {"image": guest.image_key()} if guest.image else {}
     return _digest(
         [

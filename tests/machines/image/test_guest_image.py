@@ -15,6 +15,7 @@ from pathlib import Path
 from types import SimpleNamespace
 
 import pytest
+import yaml
 
 from fenceline.host.sandbox import Sandbox
 from fenceline.machines.image import guest_image, rootfs
@@ -24,7 +25,7 @@ from fenceline.machines.kinds import DRIVERS
 from fenceline.machines.uml import kernel as uml_kernel
 from fenceline.machines.uml.kernel import PINNED_KERNEL
 from fenceline.model.guest import Guest
-from fenceline.model.load import load_topology
+from fenceline.model.load import TOPOLOGY_DIR, load_topology
 from tests.checks import assert_shell
 from tests.clocks import WAIT_TIMEOUT_S, eventually
 
@@ -387,6 +388,23 @@ def test_guest_additions_change_the_key_and_empty_ones_do_not(tmp_path):
     assert len(keys | {recipe_key()}) == len(others) + 1
     deb.write_bytes(b"2")
     assert recipe_key(others[3]) not in keys
+
+
+def test_a_file_of_the_project_goes_into_the_image_and_its_key(tmp_path):
+    def guest(folder, content):
+        (agent := tmp_path / folder / "agent").parent.mkdir(exist_ok=True)
+        agent.write_bytes(content)
+        agent.chmod(0o4750)
+        nodes = {"rs-01": {"guest": {"files": {"/opt/": {"source": "agent"}}}}}
+        (file := agent.with_name("a.yaml")).write_text(json.dumps(shipped | {"nodes": shipped["nodes"] | nodes}))
+        return load_topology(str(file)).guest_of("rs-01")
+
+    shipped = yaml.safe_load((TOPOLOGY_DIR / "web-iscsi.yaml").read_text()) | {"guest": {"release": "trixie"}}
+    assert recipe_key(guest("a", b"old")) == recipe_key(guest("b", b"old")) != recipe_key(new := guest("b", b"\xff"))
+    assert new.release == "trixie"
+    rootfs._prepare_inputs(tmp_path / "inputs", new, rootfs.PackageList((), ()))
+    copy = tmp_path / "inputs/files/opt/agent"
+    assert (copy.read_bytes(), copy.stat().st_mode & 0o7777) == (b"\xff", 0o750)
 
 
 def test_the_key_of_the_default_guest_is_stable():

@@ -112,7 +112,9 @@ def recipe_key(guest: Guest = DEFAULT_GUEST) -> str:
         digest.update(f"kernel {name} {kind.recipe}\n".encode())
     for name in ("sources", "files", "run"):
         if value := getattr(guest, name):
-            digest.update(f"{name} {json.dumps(value)}\n".encode())
+            # Project files count by their name and hash, so that another checkout has the same key.
+            text = json.dumps(value, default=lambda files: [Path(files.source).name, files.sha256])
+            digest.update(f"{name} {text}\n".encode())
     return digest.hexdigest()[:16]
 
 

@@ -17,7 +17,7 @@ from pathlib import Path
 
 from fenceline.core.clock import HOST_CLOCK
 from fenceline.core.errors import HostError
-from fenceline.core.paths import create_file
+from fenceline.core.paths import confined, create_file
 from fenceline.host.sandbox import Sandbox
 from fenceline.machines.image.apt import host_proxies, release_sources
 from fenceline.machines.kinds import ImageKernel
@@ -325,8 +325,16 @@ def _prepare_inputs(inputs: Path, guest: Guest, packages: PackageList) -> tuple[
             "-y -q --allow-downgrades --no-install-recommends install /fenceline-added/*.deb'",
             'rm -rf "$root/fenceline-added"',
         ]
-    for name, text in guest.files.items():
-        create_file(inputs / "files", name.lstrip("/"), text, 0o755 if text.startswith("#!") else 0o644)
+    for name, content in guest.files.items():
+        if isinstance(content, str):
+            create_file(inputs / "files", name.lstrip("/"), content, 0o755 if content.startswith("#!") else 0o644)
+            continue
+        for entry in content.entries_at(name):
+            mode = entry.mode & 0o777  # the copy is on the host, where it must not be setuid
+            if entry.content is None:
+                confined(inputs / "files", entry.name.lstrip("/")).mkdir(mode, parents=True, exist_ok=True)
+            else:
+                create_file(inputs / "files", entry.name.lstrip("/"), entry.content, mode)
     if guest.files:
         # Unpacked from inside, so that a link in the new system, such as /var/run, leads where it does in the guest.
         customize.append(
