@@ -12,6 +12,7 @@ from fenceline.core.trust import ALLOW_EXECUTABLE
 from fenceline.model.load import TopologyError
 from fenceline.model.verdict import Verdict
 from fenceline.replay.saved_run import NotReplayableError, SavedRun, variation_options
+from tests.judge import logs
 
 PASSED, FAILED = Outcome(Verdict.PASS, ""), Outcome(Verdict.FAIL, "")
 
@@ -84,6 +85,45 @@ def test_a_replay_of_a_scenario_reuses_no_earlier_run(tmp_path, monkeypatch):
     for _ in range(2):
         assert main(["chaos", "replay", "a.feature", "--output", "out"]) == 0
     assert len(set(folders)) == 2
+
+
+def double_mount(log):
+    return log.mount(3, logs.B).mount(4, logs.B, mounted=False)
+
+
+def failed_wait(log, **arguments):
+    window = {"mode": "eventually", "since_ns": 0, "earliest_ns": 0, "acted_ns": 0, "begun_ns": 0}
+    log.add(5, "scenario", None, "expectation", id=1, predicate="any", arguments=arguments, **window)
+    return log.add(5, "scenario", None, "step", status="failed", expectation=1)
+
+
+@pytest.mark.parametrize(
+    ("change", "verdict", "status"),
+    [
+        (lambda log: log, Verdict.PASS, 0),
+        (double_mount, Verdict.FAIL, 1),
+        (lambda log: double_mount(log.expect_break("single mount")), Verdict.PASS, 1),
+        (lambda log: failed_wait(log.expect_break("single mount"), invariant="single mount"), Verdict.FAIL, 0),
+        (failed_wait, Verdict.FAIL, 125),
+        (lambda log: log, Verdict.INVALID, 125),
+        (lambda log: log, Verdict.BROKEN, 125),
+    ],
+)
+def test_a_bisect_step_is_one_run_and_exits_as_git_expects(tmp_path, monkeypatch, change, verdict, status):
+    log, runs = change(logs.green()), []
+
+    def run_scenario(test, options, folder):
+        runs.append(options)
+        return Outcome(verdict, "", folder=str(folder))
+
+    monkeypatch.chdir(tmp_path)
+    monkeypatch.setattr("fenceline.cli.commands.experiment.run_scenario", run_scenario)
+    monkeypatch.setattr("fenceline.cli.commands.experiment.load_run", lambda _: (log.events, log.topology))
+    monkeypatch.setattr("fenceline.cli.commands.experiment.interrupt_on_termination", lambda: None)
+    command = ["chaos", "replay", "a.feature", "--set", "stack.token=5s", "--bisect"]
+    assert main([*command, "single mount"]) == status
+    assert main([*command, "misspelt"]) == 128
+    assert len(runs) == 1 and "--fenceline-set=stack.token=5s" in runs[0]
 
 
 def test_a_varied_scenario_is_replayed_with_its_variation_if_that_is_trusted(tmp_path, monkeypatch):

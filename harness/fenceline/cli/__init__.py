@@ -92,6 +92,8 @@ def main(argv: Sequence[str] | None = None) -> int:
             raise
         text, status = _explain(error)
         print(f"fenceline: {text}", file=sys.stderr)
+        if getattr(args, "bisect", None):
+            return 128  # git bisect stops; it would take a lower status for a bad commit
         # For a command that checks something, status 1 means that it found a problem.
         return max(status, 2) if getattr(args, "is_check", False) else status
 

@@ -185,6 +185,12 @@ def _add_replay(chaos: Commands) -> None:
         replay.add_argument(name, action="append", default=[], metavar=metavar, help=f"{text}; may be repeated")
     add_deb(replay)
     replay.add_argument("--release", choices=get_args(Release), help="use this Debian release in the guests")
+    replay.add_argument(
+        "--bisect",
+        metavar="INVARIANT",
+        help="for `git bisect run`: run only the variation, with one seed unless --times is given, and exit with 0 if "
+        "INVARIANT held, 1 if it was violated (even as expected), 125 if the run does not decide, or 128 on an error",
+    )
     _add_workers(replay)
     _add_machines(replay, by_schedule=True)
 

@@ -19,12 +19,20 @@ from fenceline.cli.commands.runs import latest_run
 from fenceline.core.disk_space import DiskFullError
 from fenceline.core.project import Project, current_project
 from fenceline.core.trust import ALLOW_EXECUTABLE, ALLOW_PATH
+from fenceline.judge.declarations import check, observable_result
+from fenceline.judge.registry import INVARIANTS
+from fenceline.judge.timeline.history import History
+from fenceline.judge.verdict import load_run
 from fenceline.model.documents import regular_file
+from fenceline.model.event import Expectation, Step
+from fenceline.model.verdict import Verdict
 from fenceline.replay.saved_run import NotReplayableError, differences, load_saved
 from fenceline.report.history import NAME
 
 #: The seeds of a comparison, unless --times is given. With fewer, no difference is significant.
 _COMPARED_SEEDS = 4
+#: The exit status with which ``git bisect run`` skips a commit (git-bisect(1)).
+_BISECT_SKIP = 125
 
 
 def replay(args: argparse.Namespace) -> int:
@@ -32,8 +40,10 @@ def replay(args: argparse.Namespace) -> int:
     project, settings = current_project(), _settings(args)
     if args.deb and args.scheduler:
         raise chaos.ChaosError("--deb names files on this host, which a fleet's workers lack: leave out --scheduler")
-    is_varied = bool(settings or args.deb)
-    seeds = args.times or (_COMPARED_SEEDS if is_varied else 1)
+    if args.bisect is not None and args.bisect not in INVARIANTS:
+        raise chaos.ChaosError(f"--bisect {args.bisect}: no such invariant: choose from {', '.join(INVARIANTS)}")
+    is_compared = bool(settings or args.deb) and not args.bisect
+    seeds = args.times or (_COMPARED_SEEDS if is_compared else 1)
     # The outcomes alternate between the unchanged and the varied runs, so that they can be compared at any time.
     outcomes: list[Outcome] = []
     status = 0
@@ -44,7 +54,10 @@ def replay(args: argparse.Namespace) -> int:
             _run_schedules(args, project, _schedules(args, project, settings, seeds), outcomes)
     except (KeyboardInterrupt, DiskFullError) as cause:
         status = chaos.stopped(cause, outcomes)
-    if not is_varied:
+    if args.bisect:
+        chaos.print_outcomes(outcomes)
+        return chaos.INTERRUPTED if status else _bisect_status(args.bisect, outcomes)
+    if not is_compared:
         return chaos.exit_status(chaos.print_outcomes(outcomes), status)
     print("unchanged:")
     chaos.print_outcomes(outcomes[::2])
@@ -52,6 +65,30 @@ def replay(args: argparse.Namespace) -> int:
     verdict_status = chaos.print_outcomes(outcomes[1::2])
     print("\n".join(comparison(outcomes[::2], outcomes[1::2])))
     return chaos.exit_status(verdict_status, status)
+
+
+def _bisect_status(invariant: str, outcomes: list[Outcome]) -> int:
+    """Print whether ``invariant`` held in ``outcomes``, and return the exit status for ``git bisect run``."""
+    verdicts = {_invariant_verdict(invariant, outcome) for outcome in outcomes}
+    if Verdict.FAIL in verdicts:
+        text, status = "violated", chaos.VIOLATED
+    else:
+        text, status = ("held", 0) if verdicts == {Verdict.PASS} else ("undecided", _BISECT_SKIP)
+    print(f"{invariant}: {text}")
+    return status
+
+
+def _invariant_verdict(invariant: str, outcome: Outcome) -> Verdict:
+    """Return the verdict on ``invariant`` alone, whether or not the scenario expects its violation."""
+    if outcome.verdict in (Verdict.BROKEN, Verdict.INVALID) or not outcome.folder:
+        return Verdict.UNKNOWN
+    history = History(*load_run(outcome.folder))
+    verdict = observable_result(INVARIANTS[invariant].check(history), history).verdict
+    # A step that gave up may have ended the scenario before its defect, unless it waited for that very violation.
+    waits = {each.id for each in history.of(Expectation) if each.arguments.get("invariant") == invariant}
+    is_complete = all(step.status in ("begin", "passed") or step.expectation in waits for step in history.of(Step))
+    is_valid = not outcome.is_broken and check("evidence", history).found_nothing
+    return verdict if verdict is Verdict.FAIL or (is_complete and is_valid) else Verdict.UNKNOWN
 
 
 def _settings(args: argparse.Namespace) -> list[str]:
@@ -82,7 +119,7 @@ def _schedules(args: argparse.Namespace, project: Project, settings: list[str], 
         ALLOW_EXECUTABLE.grant(True)
     if settings:
         arms.append(varied(schedule, settings, project.topologies))
-    return [seeded(arm, number) for number in range(seeds) for arm in arms]
+    return [seeded(arm, number) for number in range(seeds) for arm in (arms[-1:] if args.bisect else arms)]
 
 
 def _run_schedules(
@@ -90,7 +127,7 @@ def _run_schedules(
 ) -> None:
     folder, driver = chaos.output_folder(project, args.output, "replay"), schedules[0].driver
     if not (args.jobs or args.scheduler):
-        is_varied = schedules[0].key != schedules[-1].key
+        is_varied = args.bisect or schedules[0].key != schedules[-1].key
         history = None if is_varied else project.runs.parent / NAME  # a variation would distort it
         with chaos.console_runner(folder, project, driver, args.libvirt_uri, history, False, args.time_scale) as runner:
             for schedule in schedules:
@@ -121,9 +158,10 @@ def _run_scenario(
     names = ("driver", "libvirt_uri", "time_scale", "scheduler", "certificates")
     common = [f"--fenceline-{name.replace('_', '-')}={getattr(args, name)}" for name in names if getattr(args, name)]
     variation = [*(f"--fenceline-set={each}" for each in settings), *(f"--fenceline-deb={each}" for each in args.deb)]
+    arms = [[], variation] if variation and not args.bisect else [variation]
     interrupt_on_termination()
     for number in range(seeds):
-        for options in ([], variation) if variation else ([],):
+        for options in arms:
             options = [*common, *options, f"--fenceline-seed={trial_seed(0, number + 1)}"]
             outcome = run_scenario(args.schedule, options, folder)
             if not (outcome.folder or outcomes):
