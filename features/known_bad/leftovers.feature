@@ -172,7 +172,9 @@ Feature: Forgotten changes and values that are too small
     And the invariant "failover budget" is expected to be violated
     When the clock of the standby jumps forward by 300 seconds
     And "web" is moved to the standby
-    And 5 seconds pass
+    Then "web" relocates to the standby within 60 seconds
+    # Each monitor must have succeeded before the clock is set back.
+    When 15 seconds pass
     And the fault "clock-step" is healed
     And the process of "web" is killed
     Then the invariant "failover budget" is violated within 60 seconds, counted from "is killed"
