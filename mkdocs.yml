@@ -37,6 +37,7 @@ nav:
       - how-to/troubleshooting.md
       - how-to/replay.md
       - how-to/other-tools.md
+      - how-to/maintainers.md
   - Run it every day:
       - how-to/ci.md
       - how-to/chaos.md
@@ -67,6 +68,8 @@ nav:
       - reference/driver-parity.md
       - reference/benchmarks.md
       - reference/defects.md
+      - "Report: a node joins": reference/upstream/joining.md
+      - "Report: the clock is set back": reference/upstream/clock.md
       - reference/field-reports.md
       - reference/seeded-defects.md
       - reference/cts-lab.md
