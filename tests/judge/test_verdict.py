@@ -10,6 +10,7 @@ from dataclasses import replace
 
 import pytest
 
+from fenceline.diagnosis.result_text import lead_text
 from fenceline.judge import INVARIANTS, judge, judge_folder, judgement_to_json, load_run
 from fenceline.model.load import dump_topology
 from fenceline.model.verdict import Judgement, Verdict
@@ -231,6 +232,13 @@ def test_precedence(mutations, verdict, reason):
     judgement = judged(log)
     assert judgement.verdict is verdict
     assert reason in judgement.reason
+
+
+def test_lost_writes_give_the_reason_before_other_safety_violations():
+    judgement = judged(violated(green()).append(1, 1, A).read_back(20))
+    assert verdicts(judgement)["single mount"] is FAIL
+    assert judgement.reason.startswith("durability: 1 acknowledged")
+    assert lead_text(judgement).endswith("(invariant: durability)")
 
 
 @pytest.mark.parametrize("check", list(INVARIANTS))

@@ -2,10 +2,8 @@
 
 from __future__ import annotations
 
-from fenceline.judge.registry import INVARIANTS
 from fenceline.model.verdict import (
     CheckResult,
-    Harm,
     Incident,
     Judgement,
     Outage,
@@ -62,7 +60,6 @@ def headline(judgement: Judgement, has_client: bool = True) -> str:
 def violations(judgement: Judgement) -> list[CheckResult]:
     """Return the violated checks, expected or not. Unexpected ones come first: lost writes, safety, liveness."""
     failed = [result for result in judgement.results if result.verdict is Verdict.FAIL]
-    failed.sort(key=lambda result: result.check not in INVARIANTS or INVARIANTS[result.check].harm != Harm.DATA_LOSS)
     return failed + [result for result in judgement.results if result.is_expected_violation]
 
 

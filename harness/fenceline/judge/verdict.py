@@ -27,7 +27,7 @@ from fenceline.model.run_folder import (
     reporting_bad_events,
 )
 from fenceline.model.topology import Topology
-from fenceline.model.verdict import CheckResult, Judgement, Verdict
+from fenceline.model.verdict import CheckResult, Harm, Judgement, Verdict
 
 
 def judge(events: Iterable[Event], topology: Topology) -> Judgement:
@@ -56,8 +56,8 @@ def judge_history(history: History) -> Judgement:
     # is also FAIL, but it is no safety violation.
     pairs = zip(raw_results, results, strict=False)
     is_unsafe = any(_is_safety(result) and result.verdict is final.verdict is Verdict.FAIL for result, final in pairs)
-    # The first result with the run's verdict gives the reason, so put safety violations before their consequences.
-    results.sort(key=lambda result: not _is_safety(result))
+    # The first result with the run's verdict gives the reason: lost data, then safety, then their consequences.
+    results.sort(key=lambda result: (not _is_data_loss(result), not _is_safety(result)))
     try:
         incidents, figures = with_worse_endpoints(history, all_incidents(history)), run_figures(history)
     except Exception as error:  # noqa: BLE001 - a missing figure must not cost a proven violation
@@ -86,6 +86,11 @@ def _crashed(name: str, error: Exception) -> CheckResult:
 
 def _is_safety(result: CheckResult) -> bool:
     return result.check in INVARIANTS and INVARIANTS[result.check].safety
+
+
+def _is_data_loss(result: CheckResult) -> bool:
+    is_about_data = result.check in INVARIANTS and INVARIANTS[result.check].harm is Harm.DATA_LOSS
+    return is_about_data and (result.verdict is Verdict.FAIL or result.is_expected_violation)
 
 
 def judgement_to_json(judgement: Judgement) -> str:
