@@ -1,0 +1,12 @@
+# Five times the ttl for an episode, as docs/reference/chaos-files.md advises.
+topologies: [pgsql-patroni]
+vary:
+  pgsql-patroni:
+    mistakes: [[no-watchdog]]
+    stack.watchdog: ["off"]
+    stack.synchronous_mode: ["on"]
+    stack.failsafe_mode: [true]
+driver: virtual
+time: 30min
+length: 100s
+seed: 90
