@@ -3,8 +3,9 @@
     .venv/bin/python -m benchmarks.recall [PLAN ...] [-o DIR]
 
 ``defects.yaml`` lists the defects. Each names a plan in this folder, whose topology has the defect's feature. A plan
-runs on one core until its ``time`` is used up as CPU time, so that a busy host changes nothing. Pass the same DIR to
-resume. ``results.json`` then lists the *candidates*: the episodes whose logs have a defect's lines. A defect is found
+runs on one core until its ``time`` is used up as CPU time, so that a busy host changes nothing, or until all its
+defects are found. Pass the same DIR to resume.
+ ``results.json`` then lists the *candidates*: the episodes whose logs have a defect's lines. A defect is found
 only if such an episode failed because of it, so read the run, or replay it on the fixed package.
 
 It needs root, for a control group that counts the CPU time of the guests.
@@ -20,6 +21,7 @@ import re
 import subprocess
 from collections import Counter, defaultdict
 from collections.abc import Callable, Iterator
+from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any
 
@@ -42,10 +44,19 @@ _HERE = Path(__file__).parent
 _RESULTS = _HERE / "results.json"
 
 
+@dataclass
 class RandomCampaign(Campaign):
-    """A campaign on one topology without the basic scenarios, as ``fenceline chaos run`` makes it."""
+    """A campaign on one topology without the basic scenarios. It ends when each of ``defects`` has failed a run."""
 
     plan: Plan
+    defects: dict[str, dict[str, Any]] = field(default_factory=dict)
+    _found: dict[int, list[str]] = field(default_factory=dict)
+
+    def _has_more(self, number: int) -> bool:
+        for episode in self.store.episodes():
+            if episode.outcome and episode.outcome.failed and episode.number not in self._found:
+                self._found[episode.number] = defects_in(Path(episode.outcome.folder), self.defects)
+        return bool(set(self.defects).difference(*self._found.values())) and super()._has_more(number)
 
     def _schedule(self, number: int) -> Schedule:
         assert self.generator_for is not None
@@ -112,7 +123,9 @@ def run(name: str, folder: Path, defects: dict[str, dict[str, Any]]) -> None:
         workers = WorkerPool(worker_command(plan.driver, folder / "history.sqlite"), 1)
         generator_for = generators(plan, current_project())
         try:
-            RandomCampaign(folder, plan, store, workers, generator_for, reap_dead, log_progress, clock).run()
+            RandomCampaign(
+                folder, plan, store, workers, generator_for, reap_dead, log_progress, clock, defects=defects
+            ).run()
         finally:
             result = {"generator": commit.strip()} | result_of(store, defects)
             results = json.loads(_RESULTS.read_text()) if _RESULTS.exists() else {}

@@ -25,3 +25,35 @@ patroni-skips-failsafe:
   source: patroni
   log:
   - 'etcd\.EtcdException: Could not get the list of servers.*\n(?:(?!Lock owner).*\n)*?failed to update leader lock'
+pacemaker-moves-clone:
+  plan: remote
+  source: pacemaker
+  log: ['Actions: Move\s+pool-daemon:\d']
+remoted-exits-early:
+  plan: remote
+  source: pacemaker
+  log: [exit because TLS connection was closed and 'shutting_down' set]
+remoted-blocks:
+  plan: remote
+  source: pacemaker
+  log: [start operation for remote1 .*Key was rejected by service]
+delay-uses-up-timeout:
+  plan: fence-delay
+  source: pacemaker
+  log: ['Delaying .* for 15s \| timeout=10s', Fencing did not complete within a total timeout]
+timeout-without-unit:
+  plan: fence-timeout
+  source: pacemaker
+  log: [Fence agent did not complete within 2s]
+watchdog-fencing-never-ends:
+  plan: watchdog
+  source: pacemaker
+  log: [No capable peers replied to device query within timeout]
+unordered-shutdown:
+  plan: ocfs2
+  source: .
+  log: ['ocfs2_\w+:\d+ ERROR: status = -5|Kernel panic.*OCFS2', '(?i)pacemaker.*shutting down|shutting down pacemaker']
+statd-keeps-running:
+  plan: nfs
+  source: .
+  log: [Failed to unmount a bind mount]

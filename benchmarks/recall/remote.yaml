@@ -1,0 +1,8 @@
+topologies: [web-remote]
+vary:
+  web-remote:
+    services.pool:
+    - {active: all, group: [{kind: daemon, name: nginx, port: 8080, document_root: /srv/pool}], meta: {resource-stickiness: 1}}
+driver: virtual
+time: 30min
+seed: 90
