@@ -89,7 +89,7 @@ def is_check(schedule: Schedule) -> bool:
 def test_the_longest_timeout_that_meets_the_rto_is_proposed():
     tuning, model = tuning_of("--rto", "15s"), Model()
     row = tuning.study(model, "virtual")
-    assert row.settings == ("stack.token=4s",) and row.pause_s == 2 and row.is_pause_limit
+    assert row.settings == ("stack.token=4s",) and (row.pause_s, row.fatal_pause_s) == (2.6, 5.3)
     assert "  - stack.token: 1s\n  + stack.token: 4s\n" in "\n".join(report.conclusion(tuning, row))
     assert [cells[-1] for cells in report.table(tuning, row)[1:]].count("proposed") == 1
     assert "token=4s" in "".join(ElementTree.fromstring(report.plot_svg(tuning, row)).itertext())

@@ -31,7 +31,8 @@ def table(tuning: Tuning, proposal: Row | None) -> list[tuple[str, ...]]:
     """Return the heading, and a row for each candidate."""
 
     def cells(row: Row) -> tuple[str, ...]:
-        pause = "-" if row.pause_s is None else f"{'' if row.is_pause_limit else '≥ '}{row.pause_s:g} s"
+        pause = "none" if row.pause_s is None else f"{row.pause_s:g} s"
+        pause += f", not {row.fatal_pause_s:g} s" if row.fatal_pause_s else ""
         problems = "; ".join(filter(None, (row.failure_problem, row.noise_problem)))
         return (
             _name(row),

@@ -20,7 +20,7 @@ _GAP_S = 2.0
 #: A cluster that is going to react to a noise does so within this time after its end, apart from a fencing delay.
 _MAX_REACTION_S = 12.0
 #: The longer pauses are these multiples of the timeout, and each is at least a step longer than the one before.
-_PAUSE_FACTORS, _PAUSE_STEP = (0.6, 0.9, 1.3), 1.3
+_PAUSE_FACTORS, _PAUSE_STEP = (0.3, 0.6, 0.9, 1.3), 1.3
 #: The shortest pause that can be injected.
 MIN_PAUSE_S = 0.5
 

@@ -43,7 +43,7 @@ class Row:
     Attributes:
         failovers: Those after a power cut in virtual time.
         pause_s: The longest pause that caused no failover, or None if other noise came first.
-        is_pause_limit: Whether a longer pause did cause one.
+        fatal_pause_s: The pause that did cause one, or 0.
         noise_problem: What the demanded noise caused, or "".
         failure_problem: What a power cut or a split violated, or that it took too long, or "".
         checks: A line for each check that it has passed.
@@ -53,7 +53,7 @@ class Row:
     settings: Settings
     failovers: list[Failover] = field(default_factory=list)
     pause_s: float | None = None
-    is_pause_limit: bool = False
+    fatal_pause_s: float = 0.0
     noise_problem: str = ""
     failure_problem: str = ""
     checks: list[str] = field(default_factory=list)
@@ -198,7 +198,7 @@ class Tuning:
         if fatal in demanded or (outcome.failed and not reaction):
             row.noise_problem = f"{reaction.text} after {fatal.text}" if reaction and fatal else outcome.reason
         pauses_s = [noise.pause_s for noise in survived if noise.pause_s and not (fatal and noise.text == fatal.text)]
-        row.pause_s, row.is_pause_limit = max(pauses_s, default=None), bool(fatal and fatal.pause_s)
+        row.pause_s, row.fatal_pause_s = max(pauses_s, default=None), fatal.pause_s if fatal else 0.0
 
     def _add_failovers(self, row: Row, trials: Sequence[Trial], outcomes: Sequence[Outcome]) -> None:
         """Add runs that end with a power cut. Noise may precede it."""
