@@ -29,6 +29,7 @@ nav:
   - Write tests:
       - how-to/python.md
       - how-to/downtime.md
+      - how-to/rto.md
       - how-to/postgresql-replication.md
       - how-to/postgresql-nfs.md
       - how-to/extend.md

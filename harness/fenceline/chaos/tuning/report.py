@@ -105,7 +105,7 @@ def plot_svg(tuning: Tuning, proposal: Row | None) -> str:
         canvas.text(_LEFT - 6, y(seconds) + 4, f"{seconds:g} s", 11, anchor="end", fill=palette.MUTED)
     for seconds in _ticks(wide_s):
         canvas.text(x(seconds), _BOTTOM + 16, f"{seconds:g} s", 11, anchor="middle", fill=palette.MUTED)
-    canvas.text(_LEFT, 20.0, f"Failover time of {tuning.base.topology} after a power cut", 13, bold=True)
+    canvas.text(_LEFT, 20.0, f"Failover time of {tuning.candidate(()).topology.name} after a power cut", 13, bold=True)
     canvas.text((_LEFT + _RIGHT) / 2, _HEIGHT - 12, "longest pause that caused no failover", 12, anchor="middle")
     for row in rows:
         left, top = x(row.pause_s or 0.0), y(row.times_s[-1])
