@@ -1,4 +1,4 @@
-"""``fenceline tune`` on three stacks with their default timeouts. The runs stay in reports/tune, so a repeat resumes."""
+"""``fenceline tune`` on three stacks with their default timeouts. A repeat resumes from the runs in reports/tune."""
 
 import contextlib
 import subprocess
@@ -54,7 +54,5 @@ def test_tune(name):
             detections.append((limits_s, dict(episode.outcome.last_failover.phases)["detect"]))
     for limits_s in sorted({limits_s for limits_s, _ in detections}):
         times_s = sorted(time_s for each, time_s in detections if each == limits_s)
-        print(
-            f"manual {limits_s[0]:.2f} to {limits_s[1]:.2f} s; {len(times_s)} runs {times_s[0]:.2f} to {times_s[-1]:.2f} s"
-        )
+        print(f"the manual: {limits_s}; {len(times_s)} runs: {times_s[0]:.2f} to {times_s[-1]:.2f} s")
         assert limits_s[0] - 0.15 <= times_s[0] and times_s[-1] <= limits_s[1] + 0.15  # the probes' interval, and more
