@@ -69,6 +69,7 @@ nav:
       - reference/driver-parity.md
       - reference/benchmarks.md
       - reference/defects.md
+      - reference/recall.md
       - "Report: a node joins": reference/upstream/joining.md
       - "Report: the clock is set back": reference/upstream/clock.md
       - reference/field-reports.md

@@ -5,6 +5,10 @@ patroni-overwrites-key:
   source: patroni
   log:
   - 'Lock owner: (\S+); I am \1\n(?:(?!Lock owner|promoted self).*\n)*?(?:Synchronous replication key updated by someone else|Postponing promotion)'
+patroni-stale-primary:
+  plan: patroni
+  source: patroni
+  log: ['(?m)^acquired session lock as a leader']
 patroni-drops-sync:
   plan: patroni
   source: patroni

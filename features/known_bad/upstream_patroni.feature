@@ -21,6 +21,36 @@ Feature: Defects of Patroni 3.0.2 that upstream has fixed
     And 30 seconds pass
     Then "pgsql" answers within 90 seconds
 
+  # Fixed by 01976ec1, in 3.1.0. The old primary finds no leader key, and takes it without comparing timelines.
+  # The other violations come from the missing watchdog.
+  @known_bad
+  Scenario: A stale primary wins the leader race
+    Given the topology "pgsql-patroni" is up and "pgsql" is answering, with
+      """
+      stack: {watchdog: "off", synchronous_mode: "on", failsafe_mode: true}
+      mistakes: [no-watchdog]
+      """
+    And the invariant "durability" is expected to be violated
+    And the invariant "single primary" may also be violated
+    And the invariant "single VIP owner" may also be violated
+    And the invariant "fence before takeover" may also be violated
+    And the invariant "no stale reads" may also be violated
+    And the invariant "monotonic reads" may also be violated
+    And the invariant "linearizability" may also be violated
+    And an outage of "pgsql" is expected: no Patroni runs for a while
+    When the daemon "patroni" dies again and again on the primary
+    Then a replica is promoted within 50 seconds
+    And 20 more records are acknowledged by "pgsql" within 70 seconds
+    When 6 seconds pass
+    And the daemon "patroni" hangs on the standby
+    And the daemon "patroni" hangs on the second standby
+    And 25 seconds pass
+    And the daemon "patroni" is left alone on the primary
+    And 12 seconds pass
+    And all faults are healed
+    And 30 seconds pass
+    Then "pgsql" answers within 90 seconds
+
   # Fixed by 4c1c804c and c855b0bf, in 3.1.2. Patroni drops synchronous_standby_names when it joins a running primary,
   # while etcd still names a synchronous standby. With a second replica, it might pick that one and so set them again.
   @known_bad
