@@ -122,7 +122,8 @@ def test_a_bisect_step_is_one_run_and_exits_as_git_expects(tmp_path, monkeypatch
     monkeypatch.setattr("fenceline.cli.commands.experiment.interrupt_on_termination", lambda: None)
     command = ["chaos", "replay", "a.feature", "--set", "stack.token=5s", "--bisect"]
     assert main([*command, "single mount"]) == status
-    assert main([*command, "misspelt"]) == 128
+    assert main([*command, "misspelt"]) == main([*command, ""]) == main([*command, "single", "mount"]) == 128
+    assert main([*command, "single mount", "--deb", "missing.deb"]) == 128
     assert len(runs) == 1 and "--fenceline-set=stack.token=5s" in runs[0]
 
 

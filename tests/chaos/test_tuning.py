@@ -18,7 +18,7 @@ from fenceline.chaos.tuning import report
 from fenceline.chaos.tuning.candidates import TuningError, named
 from fenceline.chaos.tuning.search import Tuning, UndecidedError
 from fenceline.cli import main, make_parser
-from fenceline.cli.commands.tune import _tuning
+from fenceline.cli.commands.tune import _real_time_folder, _tuning
 from fenceline.core.project import current_project
 from fenceline.judge.timeline.history import History
 from fenceline.model.load import load_topology
@@ -203,6 +203,44 @@ def test_only_runs_of_the_workers_driver_are_asked_for():
         tuning.study(trials, "virtual")
 
 
+def test_a_pause_that_was_survived_by_luck_is_not_called_safe():
+    tuning = tuning_of("--rto", "10s", "--pause", "3.5s")
+    assert tuning.study(Model(lambda _, outcome: replace(outcome, reaction=None)), "virtual") is None
+    assert "a pause above 3.4 s causes a failover" in tuning.rows["stack.token=2s",].noise_problem
+
+
+@pytest.mark.parametrize("fields", [{"starved_s": 3.0}, {"verdict": Verdict.UNKNOWN}])
+def test_a_failover_on_a_busy_host_is_inconclusive(fields):
+    def change(schedule: Schedule, outcome: Outcome) -> Outcome:
+        return outcome if schedule.driver == "virtual" else replace(outcome, reaction=Reaction(0, "moved"), **fields)
+
+    with pytest.raises(UndecidedError):
+        proposed("--rto", "15s", change=change)
+
+
+def test_runs_in_real_time_that_decided_nothing_are_repeated(tmp_path, monkeypatch):
+    def undecided(tuning, folder, args):
+        _real_time_folder(folder).mkdir()
+        raise UndecidedError(Outcome(Verdict.UNKNOWN, "busy"))
+
+    monkeypatch.setattr("fenceline.cli.commands.tune._run", undecided)
+    monkeypatch.setattr("fenceline.cli.commands.tune.interrupt_on_termination", lambda: None)
+    assert main(["tune", "web-iscsi", "--rto", "15s", "-o", str(tmp_path)]) == 3
+    assert _real_time_folder(tmp_path).name == "real-time-1"
+
+
+def test_no_candidate_makes_patroni_drop_its_watchdog():
+    tuning = tuning_of("--rto", "30s", topology="pgsql-patroni")
+    assert tuning.is_valid(("stack.loop_wait=15s", "stack.retry_timeout=2s"))
+    assert not tuning.is_valid(("stack.loop_wait=16s", "stack.retry_timeout=2s"))
+
+
+def test_named_values_are_measured_even_if_the_present_ones_do():
+    assert proposed("--rto", "20s", "--pause", "0.5s", "--vary", "stack.token=5s") == ("stack.token=5s",)
+    assert tuning_of("--rto", "30s", "--vary", "stack.ttl", topology="pgsql-patroni").named[0] == ("stack.ttl=15s",)
+    assert named(load_topology("web-iscsi"), ["stack.consensus=2s", "services.web.group.0.monitor=2s"])
+
+
 def test_named_values_are_all_measured():
     assert proposed("--rto", "20s", "--vary", "stack.token=2.5s,5.5s,9s") == ("stack.token=5.5s",)
     assert len(named(load_topology("web-iscsi"), ["stack.token"])) == 5
@@ -219,6 +257,7 @@ def test_named_values_are_all_measured():
         "boot_time=0s",
         "stack.secauth=false",
         "stack.tokn",
+        "stack.corosync.totem.token=1s",
     ],
 )
 def test_only_timeouts_that_protect_no_data_may_be_named(option):

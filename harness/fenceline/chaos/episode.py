@@ -29,6 +29,8 @@ from fenceline.core.paths import replace_file
 from fenceline.host.fork import ForkDied, ForkedProcess, InterruptedWithResult, abort_fork
 from fenceline.judge.timeline.fencings import cut_requests, fencings
 from fenceline.judge.timeline.history import History
+from fenceline.judge.timeline.host_load import longest_starvation_s
+from fenceline.judge.timeline.intervals import Span
 from fenceline.judge.timeline.resources import all_resource_keys, describe_start
 from fenceline.judge.verdict import load_run
 from fenceline.model.event import (
@@ -276,6 +278,7 @@ def outcome_of(judgement: Judgement, context: ScenarioContext) -> Outcome:
     # A safety violation gives FAIL even if the harness failed too. Accepting the violation must not hide that failure.
     results = judgement.results if judgement.verdict is Verdict.FAIL else ()
     violated = tuple(result.check for result in results if result.verdict is Verdict.FAIL)
+    history = History(events, context.cluster.topology) if context.has_cluster else None
     return Outcome(
         verdict=judgement.verdict,
         reason=judgement.reason,
@@ -290,13 +293,18 @@ def outcome_of(judgement: Judgement, context: ScenarioContext) -> Outcome:
         trace=tuple(next((event.trace for event in reversed(events) if isinstance(event, EpisodeEnd)), ())),
         failovers=tuple(failover_durations(judgement)),
         last_failover=last_failover(judgement.failovers, events),
-        reaction=first_reaction(History(events, context.cluster.topology)) if context.has_cluster else None,
+        reaction=history and first_reaction(history),
+        starved_s=_starved_s(history) if history else 0.0,
         redundancy=redundancy_duration(judgement),
         seconds=float(judgement.figures.get("seconds", 0.0)),
         harness_error="; ".join(
             f"{result.check}: {result.reason}" for result in results if result.verdict is Verdict.BROKEN
         ),
     )
+
+
+def _starved_s(history: History) -> float:
+    return max(longest_starvation_s(history, node, Span(0, history.end_ns)) for node in history.topology.cluster_nodes)
 
 
 def last_failover(incidents: Sequence[Incident], events: Sequence[Event]) -> Failover | None:

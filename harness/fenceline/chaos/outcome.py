@@ -58,6 +58,7 @@ class Outcome:
         failovers: The downtime of each incident.
         last_failover: The longest incident that was not over when the last action began, if any.
         reaction: The first thing that the cluster did to a node or a service, if any.
+        starved_s: The longest time for which a member waited for a CPU of the host.
         redundancy: The time until redundancy was restored, if it was lost.
         seconds: The episode's duration, including the cluster's start.
         findings: The incidents in which invariants were violated.
@@ -80,6 +81,7 @@ class Outcome:
     full_folder: str = ""
     last_failover: Failover | None = None
     reaction: Reaction | None = None
+    starved_s: _Seconds = 0.0
 
     @property
     def all_findings(self) -> tuple[Finding, ...]:

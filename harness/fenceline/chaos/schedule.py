@@ -160,9 +160,11 @@ class Schedule(Strict):
 def topology_key(topology: Topology) -> str:
     """Return a hash of the values of ``topology`` that differ from their defaults, so a new field changes none."""
     raw = topology.model_dump(mode="json", exclude_defaults=True, exclude={"limits"})
-    for resource in (resource for service in raw.get("services", {}).values() for resource in service["group"]):
-        resource.pop("writable", None)  # it changes the clients, and not the cluster
-        for content in resource.get("files", {}).values():
+    resources = [resource for service in raw.get("services", {}).values() for resource in service["group"]]
+    guests = [owner.get("guest") or {} for owner in (raw, *raw["nodes"].values())]
+    for owner in (*resources, *guests):
+        owner.pop("writable", None)  # it changes the clients, and not the cluster
+        for content in owner.get("files", {}).values():
             if isinstance(content, dict):
                 del content["source"]  # the hash stands for the files, wherever the project is checked out
     return hashlib.sha256(yaml.safe_dump(raw, sort_keys=False).encode()).hexdigest()[:12]

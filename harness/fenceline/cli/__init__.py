@@ -22,6 +22,8 @@ from fenceline.core.errors import FencelineError
 from fenceline.core.terminal import printable_output
 from fenceline.machines.supported_host import require_supported_host
 
+#: ``git bisect run`` stops at this status. It would take a lower one for a bad commit.
+_BISECT_ABORT = 128
 _EPILOG = """\
 exit status: 0 success; 1 failure; 2 wrong usage, or a bad topology or run folder; 130 interrupted.
 Some commands have their own: see their --help. FENCELINE_DEBUG=1 shows the traceback of an internal error.
@@ -80,6 +82,10 @@ def main(argv: Sequence[str] | None = None) -> int:
         status = args.run(args)
         print(end="", flush=True)  # Unlike sys.stdout.flush(), this works without a stdout.
         return status
+    except SystemExit as stop:
+        if stop.code == 2 and any(word.startswith("--bisect") for word in argv or sys.argv):
+            return _BISECT_ABORT
+        raise
     except KeyboardInterrupt:
         print("fenceline: interrupted", file=sys.stderr)
         return 130
@@ -92,8 +98,8 @@ def main(argv: Sequence[str] | None = None) -> int:
             raise
         text, status = _explain(error)
         print(f"fenceline: {text}", file=sys.stderr)
-        if getattr(args, "bisect", None):
-            return 128  # git bisect stops; it would take a lower status for a bad commit
+        if getattr(args, "bisect", None) is not None:
+            return _BISECT_ABORT
         # For a command that checks something, status 1 means that it found a problem.
         return max(status, 2) if getattr(args, "is_check", False) else status
 

@@ -319,6 +319,11 @@ class StackModel(Strict):
         return self.member_timeout_s
 
     @property
+    def safe_pause_s(self) -> float:
+        """Seconds for which the active node may pause even if its next heartbeat was just due."""
+        return self.takeover_timeout_s / 2
+
+    @property
     def notice_s(self) -> float:
         """Seconds until the others agree that a silent member is gone, or until a failed health check takes effect."""
         raise NotImplementedError

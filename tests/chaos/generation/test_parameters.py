@@ -11,14 +11,14 @@ from fenceline.chaos.generation.parameters import named_values, with_parameter
 from fenceline.chaos.plan import Plan, PlanError, load_plan
 from fenceline.chaos.profile import Profile, load_profile
 from fenceline.chaos.random_stream import RandomStream
-from fenceline.chaos.schedule import topology_of
+from fenceline.chaos.schedule import topology_key, topology_of
 from fenceline.cli.commands.nightly import generators
 from fenceline.core.project import current_project
 from fenceline.faults import FAULTS
 from fenceline.faults.compatibility import incompatibility
 from fenceline.faults.parameters import Count, Text, types_of
 from fenceline.faults.samples import RoleMap, samples, unchecked_fault
-from fenceline.model.load import TopologyError, load_topology
+from fenceline.model.load import TopologyError, find_topology, load_topology
 
 EVERYTHING = load_profile("everything")
 SHIPPED = {name: cls for name, cls in FAULTS.items() if cls.__module__.startswith("fenceline.faults.")}
@@ -143,3 +143,20 @@ def test_a_bad_value_in_a_plan_is_refused_before_anything_runs(tmp_path: Path):
     (tmp_path / "plan.yaml").write_text("topologies: [web-iscsi]\nvary: {web: {stack.token: [1s]}}\n")
     with pytest.raises(PlanError, match="'web' is none of the plan's topologies"):
         load_plan(tmp_path / "plan.yaml")
+
+
+@pytest.mark.xfail(strict=True, reason="some generated parameters have no effect; a fix changes the recall's episodes")
+def test_no_protocol_is_dropped_on_a_network_that_lacks_it():
+    actions = actions_of(generator_of("web-iscsi", Profile(mode="any", faults={"packet-kind-drop": 1})), 20)
+    assert {each.parameters["network"] for each in actions if each.parameters.get("kind") == "iscsi"} == {"storage"}
+
+
+def test_a_guests_file_gives_the_same_episodes_in_every_checkout(tmp_path: Path):
+    def key_in(name: str) -> str:
+        (folder := tmp_path / name).mkdir()
+        (folder / "agent").write_text("#!/bin/sh\n")
+        text = find_topology("web-iscsi").read_text() + "guest: {files: {/usr/local/bin/agent: {source: agent}}}\n"
+        (folder / "web.yaml").write_text(text)
+        return topology_key(load_topology("web", [folder]))
+
+    assert key_in("here") == key_in("there")

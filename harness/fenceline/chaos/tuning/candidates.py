@@ -6,6 +6,9 @@ import itertools
 import math
 import re
 from collections.abc import Mapping, Sequence
+from typing import Any
+
+from pydantic import BaseModel
 
 from fenceline.core.errors import FencelineError
 from fenceline.model.storage import storage_kinds_in
@@ -24,8 +27,8 @@ _MAX_NAMED = 16
 _LONG_SHARE, _STORAGE_PHASES = 0.2, ("stop", "decide", "storage")
 #: The cluster's own settings, as opposed to its hardware and to what is expected of it.
 _OF_THE_CLUSTER = re.compile(r"stack\.|storage\.|services\.[^.]+\.group\.")
-#: The settings that protect fencing or data, also among those that are passed through to the software.
-_PROTECTIVE = re.compile(r"fenc|stonith|watchdog|safety|sbd|dlm|sync|commit|wal_|flush|stop_within", re.IGNORECASE)
+#: The times that belong to fencing, or say what is expected of a node without quorum.
+_PROTECTIVE = re.compile(r"\.(safety_margin|stop_within|post_join_delay)$")
 
 
 class TuningError(FencelineError):
@@ -62,13 +65,13 @@ def named(topology: Topology, options: Sequence[str]) -> list[Settings]:
     present, values_s = _present_s(topology), {}
     for option in options:
         path, _, listed = option.partition("=")
-        if not _OF_THE_CLUSTER.match(path) or _PROTECTIVE.search(re.sub(r"^services\.[^.]+", "", path)):
+        if not _OF_THE_CLUSTER.match(path) or _PROTECTIVE.search(path) or not _is_known_time(topology, path):
             raise TuningError(
-                f"--vary {path}: tune changes only timeouts of the stack, the storage and the resources, and none that "
-                f"protects fencing or data; try another change with `fenceline chaos replay --set {path}=VALUE`"
+                f"--vary {path}: tune changes only the topology's own times for the stack, storage and resources, and "
+                f"none that protects fencing or data; try others with `fenceline chaos replay --set {path}=VALUE`"
             )
-        if not (listed or present.get(path)):
-            raise TuningError(f"--vary {path}: the topology has no time of that name; write {path}=1s,2s to add one")
+        if path in values_s or not (listed or present.get(path)):
+            raise TuningError(f"--vary {path}: give it once, with its values, as in {path}=1s,2s")
         try:
             times_s = map(parse_duration, listed.split(",")) if listed else (present[path] * each for each in _FACTORS)
             values_s[path] = sorted(set(times_s))
@@ -78,6 +81,19 @@ def named(topology: Topology, options: Sequence[str]) -> list[Settings]:
         raise TuningError(f"--vary gives {count} combinations: list values, as in PATH=1s,2s, for at most {_MAX_NAMED}")
     combinations = (dict(zip(values_s, each, strict=True)) for each in itertools.product(*values_s.values()))
     return list(dict.fromkeys(_changes(topology, each) for each in combinations))
+
+
+def _is_known_time(topology: Topology, path: str) -> bool:
+    """Return whether ``path`` is a field that may hold a time. What a passed-through option protects is not known."""
+    *parents, name = path.split(".")
+    value: Any = topology
+    for key in parents:
+        if isinstance(value, BaseModel):
+            value = getattr(value, key, None)
+        else:
+            items = dict(enumerate(value)) if isinstance(value, tuple | list) else value or {}
+            value = {str(each): item for each, item in items.items()}.get(key) if isinstance(items, dict) else None
+    return isinstance(value, BaseModel) and isinstance(getattr(value, name, ""), float | None)
 
 
 def _changes(topology: Topology, values_s: Mapping[str, float]) -> Settings:

@@ -40,11 +40,12 @@ def table(tuning: Tuning, proposal: Row | None) -> list[tuple[str, ...]]:
             f"{row.bound_s:.1f} s",
             f"{row.phases_s.get('detect', 0.0):.1f} s",
             pause,
+            f"{tuning.candidate(row.settings).topology.stack.safe_pause_s:.3g} s",
             problems or ("proposed" if row is proposal else "meets both, with less room for noise"),
         )
 
     return [
-        ("Settings", "Failover", "With margin", "Detection", "Pause survived", "Result"),
+        ("Settings", "Failover", "With margin", "Detection", "Pause survived", "Safe pause", "Result"),
         *map(cells, _rows(tuning)),
     ]
 

@@ -12,6 +12,7 @@ from fenceline.chaos.random_stream import RandomStream
 from fenceline.chaos.schedule import ACTIVE_NODE_NOW, Action, Schedule, topology_key, topology_of
 from fenceline.faults.parameters import LUN
 from fenceline.model.topology import Topology
+from fenceline.scenario.roles import assign_roles
 
 #: How long packet loss and a slow disk last, and how long a load lasts, which keeps a CPU of the host busy.
 _NOISE_S, _LOAD_S = 15.0, 6.0
@@ -118,9 +119,9 @@ class CandidateTrials:
         elif demand.disk_delay_s:  # only a LUN can be delayed
             yield Noise("a busy system disk", _LOAD_S, (("io-load", {"node": ACTIVE_NODE_NOW, "seconds": _LOAD_S}),))
         if demand.pause_s:
-            # Only a fixed order tells which node is the standby.
-            standby = topology.preferred_nodes(self._base.service or "")[-1]
-            yield from (self._pause(demand.pause_s, node) for node in (standby, ACTIVE_NODE_NOW))
+            has_standby = "the standby" in assign_roles(topology, self._base.service or "", topology.cluster_nodes[0])
+            nodes = ("the standby", ACTIVE_NODE_NOW) if has_standby else (ACTIVE_NODE_NOW,)
+            yield from (self._pause(demand.pause_s, node) for node in nodes)
 
     def _offset_s(self, seed: int) -> float:
         return self.topology.stack.member_timeout_s * RandomStream(seed, "phase").below(1000) / 1000

@@ -21,6 +21,8 @@ from fenceline.model.verdict import Verdict
 
 #: The power cuts with which each candidate is measured, and the splits with which a proposal is checked.
 _POWER_CUTS, _SPLITS = 3, 2
+#: After so long a wait for a CPU, a failed check in real time says nothing about the settings.
+_MAX_STARVED_S = 2.0
 TOO_SLOW = "too slow"
 
 
@@ -32,7 +34,7 @@ class UndecidedError(FencelineError):
     def __init__(self, outcome: Outcome, reason: str = "") -> None:
         super().__init__(
             f"inconclusive: {reason or f'a run was {outcome.verdict}: {outcome.reason}'}",
-            f"See {outcome.folder}\nTo repeat the runs, use a new --output.",
+            f"See {outcome.folder}\nThe same --output repeats a run in real time. For others, choose another --seed.",
         )
 
 
@@ -129,11 +131,11 @@ class Tuning:
 
     def _best_first(self, runs: _Runs) -> Iterator[Row]:
         present = self._measured((), runs)
-        yield present
         if self.named:
-            rows = [self._measured(settings, runs) for settings in self.named if settings]
-            yield from sorted(rows, key=lambda row: (row.pause_s or 0.0, row.bound_s), reverse=True)
+            rows = [self._measured(settings, runs) for settings in dict.fromkeys(((), *self.named))]
+            yield from sorted(rows, key=lambda row: -self.candidate(row.settings).topology.stack.safe_pause_s)
             return
+        yield present
         with_storage = waits_for_storage(present.phases_s)
         low_s, high_s = 0.0, self.demand.rto_s  # the timeouts up to the first meet the RTO, and none from the second
         ladder = self._ladder(with_storage)
@@ -155,7 +157,7 @@ class Tuning:
 
     def _ladder(self, with_storage: bool) -> dict[float, Settings]:
         candidates = by_timeout(self.candidate(()).topology, with_storage)
-        return {timeout_s: settings for settings, timeout_s in candidates.items() if self._is_valid(settings)}
+        return {timeout_s: settings for settings, timeout_s in candidates.items() if self.is_valid(settings)}
 
     def _next_timeout_s(self, timeouts_s: Sequence[float], ladder: dict[float, Settings]) -> float:
         """Return the one of ``timeouts_s`` that should come nearest to the RTO, going by the last row."""
@@ -168,7 +170,8 @@ class Tuning:
 
         return min(timeouts_s, key=distance_s)
 
-    def _is_valid(self, settings: Settings) -> bool:
+    def is_valid(self, settings: Settings) -> bool:
+        """Return whether the topology allows ``settings``."""
         try:
             return bool(self.candidate(settings))
         except (FencelineError, TopologyError):  # such as a timeout that SBD or a quorum device does not allow
@@ -183,6 +186,9 @@ class Tuning:
             noisy, *outcomes = runs.outcomes([noise, *cuts])
             self._add_failovers(row, cuts, outcomes)
             self._add_noise(row, noise, noisy)
+            # Few runs meet the worst phase of the timers, so surviving them does not show that a pause is safe.
+            if not row.noise_problem and self.demand.pause_s > (safe_s := candidate.topology.stack.safe_pause_s):
+                row.noise_problem = f"a pause above {safe_s:.3g} s causes a failover if it comes at a bad moment"
             self.rows[settings] = row
         return self.rows[settings]
 
@@ -210,14 +216,18 @@ class Tuning:
 
     def _passes(self, row: Row, trial: Trial, outcome: Outcome, failure: str) -> bool:
         """Return whether the run of ``trial`` held its invariants and survived its noise. Otherwise note why not."""
+        if outcome.is_broken or outcome.verdict not in (Verdict.PASS, Verdict.FAIL):
+            raise UndecidedError(outcome)
         if (reaction := outcome.reaction) and reaction.action < len(trial.noises):
-            row.noise_problem = f"{reaction.text} after {trial.noises[reaction.action].text}"
+            noise = trial.noises[reaction.action]
+            row.noise_problem = f"{reaction.text} after {noise.text}"
+            row.pause_s, row.fatal_pause_s = (
+                (None, noise.pause_s) if noise.pause_s else (row.pause_s, row.fatal_pause_s)
+            )
             return False
-        if outcome.failed and not outcome.is_broken:
+        if outcome.failed:
             row.failure_problem = f"{failure} violates {outcome.reason} ({outcome.folder})"
             return False
-        if outcome.verdict is not Verdict.PASS:
-            raise UndecidedError(outcome)
         if outcome.confirmed < len(trial.schedule.actions):
             raise UndecidedError(outcome, "a fault had no effect")
         if _failover(outcome).needed_healing:  # that passes if too little of the cluster is left
@@ -243,6 +253,8 @@ class Tuning:
         if self._passes(row, real, outcomes[0], "a power cut in real time"):
             self._real_time_excess_s = max(0.0, _failover(outcomes[0]).seconds - row.times_s[-1])
         if not self._note(row, "in real time", "the noise and a power cut in real time", outcomes):
+            if (starved_s := outcomes[0].starved_s) >= _MAX_STARVED_S:
+                raise UndecidedError(outcomes[0], f"a machine waited {starved_s:.0f} s for a CPU: keep the host idle")
             return
 
         self.activity = f"checking {name} with a split"
@@ -264,7 +276,7 @@ class Tuning:
     def _note(self, row: Row, when: str, check: str, outcomes: Sequence[Outcome]) -> bool:
         """Note the result of a check in ``row``, and return whether it has passed all so far."""
         longest_s = max(failover.seconds + failover.error_s for failover in map(_failover, outcomes))
-        if not row.failure_problem and longest_s > self.demand.rto_s:
+        if not (row.failure_problem or row.noise_problem) and longest_s > self.demand.rto_s:
             row.failure_problem = f"it is too slow {when}: {longest_s:.1f} s"
         row.checks.append(f"{check}: down for at most {longest_s:.1f} s")
         return not (row.failure_problem or row.noise_problem)

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import argparse
 import contextlib
+import itertools
 import json
 from collections.abc import Callable
 from pathlib import Path
@@ -24,7 +25,7 @@ from fenceline.core.project import Project, current_project
 from fenceline.model.load import load_topology, name_for_schedules
 from fenceline.model.topology import Topology
 
-_SIMULATION = "virtual"
+_SIMULATION, _UNDECIDED = "virtual", "undecided"
 #: The least failover budget of the runs. The RTO is compared with their downtime, and a slow run must not end early.
 _BUDGET_S = 180
 #: The longest schedule, for the detection of a worker that hangs.
@@ -46,6 +47,10 @@ def tune(args: argparse.Namespace) -> int:
     except KeyboardInterrupt:
         log_progress(f"interrupted: finished runs are kept; resume with the same command and --output {folder}")
         return INTERRUPTED
+    except UndecidedError:
+        if tuning.next_driver != _SIMULATION:
+            replace_file(_real_time_folder(folder) / _UNDECIDED, "")
+        raise
     heading, *rows = report.table(tuning, proposal)
     print(*table(heading, rows), "", *report.conclusion(tuning, proposal), sep="\n")
     replace_file(folder / "tune.svg", report.plot_svg(tuning, proposal))
@@ -81,6 +86,8 @@ def _tuning(args: argparse.Namespace, project: Project) -> Tuning:
     tuning = Tuning(
         base, demand, project.topologies, named(topology, args.vary) if args.vary else (), args.seeds, args.driver
     )
+    if any("=" not in option for option in args.vary):  # the user did not choose those values
+        tuning.named = list(filter(tuning.is_valid, tuning.named)) or tuning.named
     for candidate in map(tuning.candidate, ((), *tuning.named)):
         check_schedule(candidate.check(0).schedule, candidate.topology, "the noise")
     return tuning
@@ -110,19 +117,26 @@ def _run(tuning: Tuning, folder: Path, args: argparse.Namespace) -> Row | None:
         driver = tuning.next_driver
         # A run in real time needs the whole host.
         workers = args if driver == _SIMULATION else argparse.Namespace(scheduler=None, jobs=1)
-        runs = confined(folder, "virtual-time" if driver == _SIMULATION else "real-time")
+        runs = confined(folder, "virtual-time") if driver == _SIMULATION else _real_time_folder(folder)
         run_study(study, trials, runs, ExperimentPlan(driver, _LENGTH_S), workers, progress)
+
+
+def _real_time_folder(folder: Path) -> Path:
+    """Return the folder of the runs in real time. Those of a session that they left undecided are not used again."""
+    folders = (confined(folder, f"real-time-{number}" if number else "real-time") for number in itertools.count())
+    return next(each for each in folders if not (each / _UNDECIDED).exists())
 
 
 def _progress(tuning: Tuning, trials: Trials) -> Callable[[str], None]:
     """Return a replacement for the progress of a campaign, whose failed runs are expected here."""
-    last = {"line": "", "at_s": 0.0}
+    last_status, last_s = "", 0.0
 
     def log(line: str) -> None:
+        nonlocal last_status, last_s
         status = f"{tuning.activity}; {trials.count} runs so far"
-        if status != last["line"] or HOST_CLOCK.now() - last["at_s"] > _PROGRESS_INTERVAL_S:
+        if status != last_status or HOST_CLOCK.now() - last_s > _PROGRESS_INTERVAL_S:
             # Without a finished run, the campaign's line says what takes so long, such as building an image.
-            log_progress(status if status != last["line"] else f"  {line.strip()}")
-            last.update(line=status, at_s=HOST_CLOCK.now())
+            log_progress(status if status != last_status else f"  {line.strip()}")
+            last_status, last_s = status, HOST_CLOCK.now()
 
     return log

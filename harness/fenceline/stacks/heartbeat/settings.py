@@ -91,6 +91,10 @@ class HeartbeatSettings(StackModel):
         return self.deadtime
 
     @property
+    def safe_pause_s(self) -> float:
+        return self.deadtime - self.keepalive
+
+    @property
     def notice_s(self) -> float:
         return max(self.deadtime, self.deadping or 0.0)
 

@@ -144,6 +144,10 @@ class KeepalivedSettings(StackModel):
         return 3 * self.advert_interval
 
     @property
+    def safe_pause_s(self) -> float:
+        return 2 * self.advert_interval
+
+    @property
     def notice_s(self) -> float:
         return 4 * self.advert_interval + max(
             [self.check_interval, *(script.interval * script.fall for script in self.track_scripts.values())]

@@ -310,6 +310,10 @@ class PacemakerSettings(StackModel):
         return self.token
 
     @property
+    def safe_pause_s(self) -> float:
+        return self.notice_s - self.token / 2  # the token may have been held, and must go round again
+
+    @property
     def notice_s(self) -> float:
         return self.token + (1.2 * self.token if self.consensus is None else self.consensus)
 

@@ -93,6 +93,10 @@ class PatroniSettings(ReplicatingStackModel):
         return self.ttl
 
     @property
+    def safe_pause_s(self) -> float:
+        return self.ttl - self.loop_wait - (0 if self.watchdog == "off" else self.safety_margin)
+
+    @property
     def notice_s(self) -> float:
         return self.ttl + self.loop_wait
 
@@ -114,6 +118,9 @@ class PatroniSettings(ReplicatingStackModel):
             problems.append(Mistake("lease-too-short", text))
         if self.watchdog == "off":
             text = "stack.watchdog: off: if Patroni hangs, its PostgreSQL stays a primary beside the new one"
+            problems.append(Mistake("no-watchdog", text))
+        elif 0 < self.ttl - self.safety_margin < self.loop_wait:  # patroni/watchdog/base.py, timing_slack
+            text = "stack.safety_margin: leaves less than loop_wait of the ttl, so Patroni does not use its watchdog"
             problems.append(Mistake("no-watchdog", text))
         if self.safety_margin >= self.ttl:
             problems.append(f"stack.safety_margin: {self.safety_margin:g} s leaves nothing of the ttl, {self.ttl:g} s")

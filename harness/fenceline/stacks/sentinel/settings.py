@@ -56,6 +56,10 @@ class SentinelSettings(ReplicatingStackModel):
         return self.down_after
 
     @property
+    def safe_pause_s(self) -> float:
+        return self.down_after - min(1.0, self.down_after)  # the interval of its pings
+
+    @property
     def notice_s(self) -> float:
         return self.down_after + _ELECTION_S
 
