@@ -237,8 +237,21 @@ def test_no_candidate_makes_patroni_drop_its_watchdog():
 
 def test_named_values_are_measured_even_if_the_present_ones_do():
     assert proposed("--rto", "20s", "--pause", "0.5s", "--vary", "stack.token=5s") == ("stack.token=5s",)
-    assert tuning_of("--rto", "30s", "--vary", "stack.ttl", topology="pgsql-patroni").named[0] == ("stack.ttl=15s",)
+    assert tuning_of("--rto", "30s", "--vary", "stack.ttl", topology="pgsql-patroni").named[0] == ("stack.ttl=40s",)
     assert named(load_topology("web-iscsi"), ["stack.consensus=2s", "services.web.group.0.monitor=2s"])
+
+
+def test_of_values_that_do_equally_well_the_longest_is_proposed():
+    options = "--vary", "stack.token=2s", "--vary", "storage.iscsi.replacement_timeout=1s,4s"
+    assert proposed("--rto", "15s", *options) == ("stack.token=2s", "storage.iscsi.replacement_timeout=4s")
+
+
+def test_a_watchdog_limits_the_safe_pause():
+    assert tuning_of("--rto", "30s", topology="web-iscsi-sbd").candidate(("stack.token=4s",)).safe_pause_s == 4
+
+
+def test_a_resource_may_be_varied_beside_one_with_files():
+    assert tuning_of("--rto", "30s", "--vary", "services.orders.group.0.monitor=2s", topology="orders-drbd").named
 
 
 def test_named_values_are_all_measured():
@@ -257,6 +270,9 @@ def test_named_values_are_all_measured():
         "boot_time=0s",
         "stack.secauth=false",
         "stack.tokn",
+        "stack.config=1s",
+        "services.web.group.2.records.rpo=60s",
+        "services.web.group.2.probe_interval=5s",
         "stack.corosync.totem.token=1s",
     ],
 )

@@ -83,7 +83,7 @@ def main(argv: Sequence[str] | None = None) -> int:
         print(end="", flush=True)  # Unlike sys.stdout.flush(), this works without a stdout.
         return status
     except SystemExit as stop:
-        if stop.code == 2 and any(word.startswith("--bisect") for word in argv or sys.argv):
+        if stop.code == 2 and any(word.startswith("--bis") for word in argv or sys.argv):
             return _BISECT_ABORT
         raise
     except KeyboardInterrupt:

@@ -130,10 +130,11 @@ def load_run_topology(folder: Path) -> Topology:
         path = run_file(folder, "topology.yaml")
     except OSError as error:
         raise TopologyError(f"{error.filename}: {error.strerror}") from error
-    return parse_topology(_read(path), str(path), path)
+    return parse_topology(read_topology_file(path), str(path), path)
 
 
-def _read(path: Path) -> dict[str, Any]:
+def read_topology_file(path: Path) -> dict[str, Any]:
+    """Return the parsed file, not yet validated, with its paths made absolute. It may raise TopologyError."""
     return _resolve_paths(read_mapping(path, TopologyError, "name, nodes, networks, ..."), path.absolute().parent)
 
 
@@ -210,10 +211,10 @@ def is_own_topology(path: Path, project_folders: Sequence[Path]) -> bool:
 def _executable_values(path: Path, project_folders: Sequence[Path]) -> Iterable[tuple[str, object]]:
     _declare_daemons(path, named_folders(path.parent, project_folders))
     try:
-        if "provision" in _read(path):  # most of its fields are discovered
+        if "provision" in read_topology_file(path):  # most of its fields are discovered
             return executable_fields(load_topology(str(path), project_folders)).values()
         # not a Topology: the file may be valid only with a scenario's overrides
-        return executable_fields(TopologyFields.model_validate(_read(path))).values()
+        return executable_fields(TopologyFields.model_validate(read_topology_file(path))).values()
     except ValidationError:
         return ()
 
@@ -307,7 +308,7 @@ def load_with_overrides(
     path = find_topology(name, project_folders)
     folders = named_folders(None if path.parent == TOPOLOGY_DIR else path.parent, project_folders)
     _declare_daemons(path, folders)
-    raw = merged(_read(path), _resolve_paths(changes or {}, Path.cwd()))
+    raw = merged(read_topology_file(path), _resolve_paths(changes or {}, Path.cwd()))
     guest = raw.get("guest") or {}
     if release and isinstance(guest, dict) and not {"release", "image"} & set(guest) and not raw.get("upgrade"):
         raw["guest"] = {**guest, "release": release}
@@ -345,7 +346,7 @@ def load_blank_topology(name: str, project_folders: Sequence[Path]) -> Topology:
         TopologyError: See ``load_topology``; also if it has no ``provision``.
     """
     path = find_topology(name, project_folders)
-    if (raw := _read(path)).get("provision") is None:
+    if (raw := read_topology_file(path)).get("provision") is None:
         raise TopologyError(f"{path} has no provision: add `provision: {{ansible: site.yml}}`, or `{{script: FILE}}`")
     return _blank_topology(raw, str(path), path, None, project_folders)
 

@@ -203,6 +203,8 @@ class StackModel(Strict):
     failure_log: ClassVar[tuple[str, str] | None] = None
     #: (file, pattern with the group ``target``) for the log lines in which a member considers a node fenced.
     fenced_log: ClassVar[tuple[str, str] | None] = None
+    #: The fields that ``tune`` may vary on request, besides those of ``with_timeout``.
+    tunable: ClassVar[tuple[str, ...]] = ()
     #: The seconds for which a member that starts alone waits for the others, before it decides for itself.
     election_s: ClassVar[float] = 0.0
     #: The seconds that the stack takes to give up the connection to a remote node, and to connect to one that booted.

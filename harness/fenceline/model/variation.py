@@ -12,8 +12,8 @@ from typing import Any
 
 import yaml
 
-from fenceline.model.documents import parse_yaml, read_mapping
-from fenceline.model.load import TopologyError, find_topology, merged
+from fenceline.model.documents import parse_yaml
+from fenceline.model.load import TopologyError, find_topology, merged, read_topology_file
 
 
 def varied_changes(
@@ -25,7 +25,7 @@ def varied_changes(
         TopologyError: If there is no such topology, or a setting is malformed or leads through a missing list item.
     """
     for setting in settings:
-        raw = merged(read_mapping(find_topology(name, project_folders), TopologyError, "name, nodes"), changes or {})
+        raw = merged(read_topology_file(find_topology(name, project_folders)), changes or {})
         path, has_value, text = setting.partition("=")
         try:
             if not (path and has_value):

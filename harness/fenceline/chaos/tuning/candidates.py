@@ -6,9 +6,6 @@ import itertools
 import math
 import re
 from collections.abc import Mapping, Sequence
-from typing import Any
-
-from pydantic import BaseModel
 
 from fenceline.core.errors import FencelineError
 from fenceline.model.storage import storage_kinds_in
@@ -25,10 +22,13 @@ _FACTORS = (0.25, 0.5, 0.75, 1.5, 2)
 _MAX_NAMED = 16
 #: The storage's timeouts are varied if the phases that may wait for them have this share of the failover time.
 _LONG_SHARE, _STORAGE_PHASES = 0.2, ("stop", "decide", "storage")
-#: The cluster's own settings, as opposed to its hardware and to what is expected of it.
-_OF_THE_CLUSTER = re.compile(r"stack\.|storage\.|services\.[^.]+\.group\.")
-#: The times that belong to fencing, or say what is expected of a node without quorum.
-_PROTECTIVE = re.compile(r"\.(safety_margin|stop_within|post_join_delay)$")
+#: The times that may be named: those that decide how soon a failure is noticed, and protect neither fencing nor data.
+_NAMEABLE = re.compile(
+    r"stack\.(?P<field>\w+)"
+    r"|stack\.(ping|track_scripts\.[^.]+)\.(timeout|dampen|monitor|interval)"
+    r"|storage\.[\w.]+\.(\w*timeout|\w*_int|noop_interval|monitor)"
+    r"|services\.[^.]+\.group\.\d+\.(monitor|deep_monitor)"
+)
 
 
 class TuningError(FencelineError):
@@ -65,16 +65,16 @@ def named(topology: Topology, options: Sequence[str]) -> list[Settings]:
     present, values_s = _present_s(topology), {}
     for option in options:
         path, _, listed = option.partition("=")
-        if not _OF_THE_CLUSTER.match(path) or _PROTECTIVE.search(path) or not _is_known_time(topology, path):
+        if not _is_nameable(topology, path):
             raise TuningError(
-                f"--vary {path}: tune changes only the topology's own times for the stack, storage and resources, and "
-                f"none that protects fencing or data; try others with `fenceline chaos replay --set {path}=VALUE`"
+                f"--vary {path}: tune changes only the times that decide how soon a failure is noticed, and none that "
+                f"protects fencing or data; try others with `fenceline chaos replay --set {path}=VALUE`"
             )
         if path in values_s or not (listed or present.get(path)):
             raise TuningError(f"--vary {path}: give it once, with its values, as in {path}=1s,2s")
         try:
             times_s = map(parse_duration, listed.split(",")) if listed else (present[path] * each for each in _FACTORS)
-            values_s[path] = sorted(set(times_s))
+            values_s[path] = sorted(set(times_s), reverse=True)  # of equally good candidates, the first is proposed
         except ValueError as error:
             raise TuningError(f"--vary {path}: {error}") from error
     if (count := math.prod(map(len, values_s.values()))) > _MAX_NAMED:
@@ -83,17 +83,9 @@ def named(topology: Topology, options: Sequence[str]) -> list[Settings]:
     return list(dict.fromkeys(_changes(topology, each) for each in combinations))
 
 
-def _is_known_time(topology: Topology, path: str) -> bool:
-    """Return whether ``path`` is a field that may hold a time. What a passed-through option protects is not known."""
-    *parents, name = path.split(".")
-    value: Any = topology
-    for key in parents:
-        if isinstance(value, BaseModel):
-            value = getattr(value, key, None)
-        else:
-            items = dict(enumerate(value)) if isinstance(value, tuple | list) else value or {}
-            value = {str(each): item for each, item in items.items()}.get(key) if isinstance(items, dict) else None
-    return isinstance(value, BaseModel) and isinstance(getattr(value, name, ""), float | None)
+def _is_nameable(topology: Topology, path: str) -> bool:
+    match = _NAMEABLE.fullmatch(path)
+    return match is not None and match["field"] in (None, *topology.stack.with_timeout(60), *topology.stack.tunable)
 
 
 def _changes(topology: Topology, values_s: Mapping[str, float]) -> Settings:

@@ -40,8 +40,8 @@ def table(tuning: Tuning, proposal: Row | None) -> list[tuple[str, ...]]:
             f"{row.bound_s:.1f} s",
             f"{row.phases_s.get('detect', 0.0):.1f} s",
             pause,
-            f"{tuning.candidate(row.settings).topology.stack.safe_pause_s:.3g} s",
-            problems or ("proposed" if row is proposal else "meets both, with less room for noise"),
+            f"{tuning.candidate(row.settings).safe_pause_s:.3g} s",
+            problems or ("proposed" if row is proposal else "may do too; not checked"),
         )
 
     return [

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import math
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 from pathlib import Path
@@ -11,6 +12,7 @@ from fenceline.chaos.experiment import trial_seed, varied
 from fenceline.chaos.random_stream import RandomStream
 from fenceline.chaos.schedule import ACTIVE_NODE_NOW, Action, Schedule, topology_key, topology_of
 from fenceline.faults.parameters import LUN
+from fenceline.model.fencing import SBD
 from fenceline.model.topology import Topology
 from fenceline.scenario.roles import assign_roles
 
@@ -22,6 +24,8 @@ _GAP_S = 2.0
 _MAX_REACTION_S = 12.0
 #: The longer pauses are these multiples of the timeout, and each is at least a step longer than the one before.
 _PAUSE_FACTORS, _PAUSE_STEP = (0.3, 0.6, 0.9, 1.3), 1.3
+#: How often SBD feeds its watchdog (sbd(8), -3).
+_SBD_LOOP_S = 1.0
 #: The shortest pause that can be injected.
 MIN_PAUSE_S = 0.5
 
@@ -73,6 +77,13 @@ class CandidateTrials:
         # With the hash, a resumed command does not take the runs of a topology that has changed since.
         self._base = schedule.model_copy(update={"topology_key": topology_key(self.topology)})
         self._rest_s = min(self.topology.stack.notice_s, _MAX_REACTION_S) + self.topology.fencing.max_delay_s + 2
+
+    @property
+    def safe_pause_s(self) -> float:
+        """The longest pause that causes no failover whenever it begins, by the timeouts of the stack and of SBD."""
+        fencing = self.topology.fencing
+        watchdog_s = fencing.required_sbd.watchdog_timeout - _SBD_LOOP_S if SBD in fencing.devices else math.inf
+        return max(0.0, min(self.topology.stack.safe_pause_s, watchdog_s))
 
     def power_cut(self, number: int, count: int) -> Trial:
         """Return the run ``number`` of ``count`` power cuts, which start from one formed cluster.

@@ -133,7 +133,7 @@ class Tuning:
         present = self._measured((), runs)
         if self.named:
             rows = [self._measured(settings, runs) for settings in dict.fromkeys(((), *self.named))]
-            yield from sorted(rows, key=lambda row: -self.candidate(row.settings).topology.stack.safe_pause_s)
+            yield from sorted(rows, key=lambda row: -self.candidate(row.settings).safe_pause_s)
             return
         yield present
         with_storage = waits_for_storage(present.phases_s)
@@ -187,7 +187,7 @@ class Tuning:
             self._add_failovers(row, cuts, outcomes)
             self._add_noise(row, noise, noisy)
             # Few runs meet the worst phase of the timers, so surviving them does not show that a pause is safe.
-            if not row.noise_problem and self.demand.pause_s > (safe_s := candidate.topology.stack.safe_pause_s):
+            if not row.noise_problem and self.demand.pause_s > (safe_s := candidate.safe_pause_s):
                 row.noise_problem = f"a pause above {safe_s:.3g} s causes a failover if it comes at a bad moment"
             self.rows[settings] = row
         return self.rows[settings]
@@ -254,7 +254,10 @@ class Tuning:
             self._real_time_excess_s = max(0.0, _failover(outcomes[0]).seconds - row.times_s[-1])
         if not self._note(row, "in real time", "the noise and a power cut in real time", outcomes):
             if (starved_s := outcomes[0].starved_s) >= _MAX_STARVED_S:
-                raise UndecidedError(outcomes[0], f"a machine waited {starved_s:.0f} s for a CPU: keep the host idle")
+                problem = row.failure_problem or row.noise_problem
+                raise UndecidedError(
+                    outcomes[0], f"{problem}, but a machine waited {starved_s:.0f} s for the host's CPU"
+                )
             return
 
         self.activity = f"checking {name} with a split"

@@ -40,8 +40,8 @@ def replay(args: argparse.Namespace) -> int:
     project, settings = current_project(), _settings(args)
     if args.deb and args.scheduler:
         raise chaos.ChaosError("--deb names files on this host, which a fleet's workers lack: leave out --scheduler")
-    for deb in (deb for deb in args.deb if not Path(deb).exists()):
-        raise chaos.ChaosError(f"--deb {deb}: no such file or folder")
+    for deb in (deb for deb in args.deb if not (Path(deb).is_file() or any(Path(deb).glob("*.deb")))):
+        raise chaos.ChaosError(f"--deb {deb}: neither a package nor a folder with packages")
     if args.bisect is not None and args.bisect not in INVARIANTS:
         raise chaos.ChaosError(f"--bisect {args.bisect}: no such invariant: choose from {', '.join(INVARIANTS)}")
     is_compared = bool(settings or args.deb) and not args.bisect

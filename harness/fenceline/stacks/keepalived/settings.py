@@ -62,6 +62,7 @@ class KeepalivedSettings(StackModel):
     membership: ClassVar[Path] = Path(__file__).with_name("membership.py")
     package_groups: ClassVar[frozenset[str]] = frozenset()
     packets: ClassVar[str] = "vrrp"
+    tunable: ClassVar[tuple[str, ...]] = ("check_interval",)
     known_daemons: ClassVar[Mapping[str, str]] = {"keepalived": "keepalived", "haproxy": "haproxy"}
     serving_daemons: ClassVar[frozenset[str]] = frozenset({"haproxy"})
     base_units: ClassVar[tuple[str, ...]] = ("keepalived",)

@@ -89,6 +89,7 @@ class PacemakerSettings(StackModel):
     heartbeat_kbit: ClassVar[int] = 200
     package_groups: ClassVar[frozenset[str]] = frozenset({"pacemaker"})
     packets: ClassVar[str] = "totem"
+    tunable: ClassVar[tuple[str, ...]] = ("consensus", "join")
     #: The process names are cut to 15 characters, as the kernel does.
     known_daemons: ClassVar[Mapping[str, str]] = {
         "corosync": "corosync",

@@ -119,7 +119,9 @@ class PatroniSettings(ReplicatingStackModel):
         if self.watchdog == "off":
             text = "stack.watchdog: off: if Patroni hangs, its PostgreSQL stays a primary beside the new one"
             problems.append(Mistake("no-watchdog", text))
-        elif 0 < self.ttl - self.safety_margin < self.loop_wait:  # patroni/watchdog/base.py, timing_slack
+        elif (
+            0 < round(self.ttl) - round(self.safety_margin) < round(self.loop_wait)
+        ):  # patroni/watchdog/base.py, timing_slack
             text = "stack.safety_margin: leaves less than loop_wait of the ttl, so Patroni does not use its watchdog"
             problems.append(Mistake("no-watchdog", text))
         if self.safety_margin >= self.ttl:
