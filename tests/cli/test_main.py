@@ -107,6 +107,7 @@ def test_the_set_of_commands():
         ("runs", "judge"),
         ("runs", "jepsen"),
         ("reap",),
+        ("tune",),
         ("open",),
         ("logs",),
         ("steps",),
@@ -229,6 +230,7 @@ def test_every_command_leads_to_a_function(arguments):
     rest = {
         "up": ["t"],
         "provision": ["t"],
+        "tune": ["t", "--rto", "9s"],
         "ssh": ["n"],
         "console": ["n"],
         "judge": ["r"],

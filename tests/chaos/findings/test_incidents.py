@@ -146,7 +146,7 @@ def test_the_outcome_has_every_violation_and_a_failure_of_the_harness(tmp_path):
     run = cut().double_mount(20).outage(30)
     results = (*run.results, CheckResult("evidence", Verdict.BROKEN, "an observer died"))
     log = SimpleNamespace(events=lambda: run.events)
-    context = SimpleNamespace(run=SimpleNamespace(log=log, topology=TOPOLOGY, folder=tmp_path))
+    context = SimpleNamespace(run=SimpleNamespace(log=log, topology=TOPOLOGY, folder=tmp_path), has_cluster=False)
     outcome = checked_outcome(outcome_to_json(outcome_of(Judgement(Verdict.FAIL, results), context)), tmp_path)
     assert [violation.invariant for violation in outcome.all_findings[0].violations] == [MOUNT, LIVENESS]
     assert outcome.failed and outcome.is_broken and outcome.harness_error == "evidence: an observer died"

@@ -145,7 +145,14 @@ def test_a_bad_value_in_a_plan_is_refused_before_anything_runs(tmp_path: Path):
         load_plan(tmp_path / "plan.yaml")
 
 
-@pytest.mark.xfail(strict=True, reason="some generated parameters have no effect; a fix changes the recall's episodes")
+def test_only_what_exists_is_filled_or_silenced():
+    actions = actions_of(generator_of("web-remote", Profile(mode="any", faults={"disk-full": 1, "ping-lost": 1})), 20)
+    assert {each.parameters.get("disk") or each.parameters.get("pinged", "logs") for each in actions} == {
+        "logs",
+        "client",
+    }
+
+
 def test_no_protocol_is_dropped_on_a_network_that_lacks_it():
     actions = actions_of(generator_of("web-iscsi", Profile(mode="any", faults={"packet-kind-drop": 1})), 20)
     assert {each.parameters["network"] for each in actions if each.parameters.get("kind") == "iscsi"} == {"storage"}

@@ -332,7 +332,7 @@ def add_tune(commands: Commands) -> None:
     tune.add_argument("--seed", type=natural, default=1, metavar="N", help="the seed of all seeds (default: 1)")
     tune.add_argument(
         "--driver",
-        choices=[name for name in drivers.driver_names() if name != "virtual"],
+        choices=drivers.driver_names(),
         default=drivers.AUTO,
         help="the driver of the check in real time (default: auto)",
     )

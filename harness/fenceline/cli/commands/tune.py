@@ -22,10 +22,12 @@ from fenceline.cli.commands.nightly import run_study
 from fenceline.core.clock import HOST_CLOCK
 from fenceline.core.paths import confined, replace_file
 from fenceline.core.project import Project, current_project
+from fenceline.machines.drivers import repeatable_driver
 from fenceline.model.load import load_topology, name_for_schedules
 from fenceline.model.topology import Topology
 
-_SIMULATION, _UNDECIDED = "virtual", "undecided"
+#: The file that marks a folder of runs in real time as useless.
+_UNDECIDED = "undecided"
 #: The least failover budget of the runs. The RTO is compared with their downtime, and a slow run must not end early.
 _BUDGET_S = 180
 #: The longest schedule, for the detection of a worker that hangs.
@@ -48,7 +50,7 @@ def tune(args: argparse.Namespace) -> int:
         log_progress(f"interrupted: finished runs are kept; resume with the same command and --output {folder}")
         return INTERRUPTED
     except UndecidedError:
-        if tuning.next_driver != _SIMULATION:
+        if tuning.next_driver != tuning.base.driver:
             replace_file(_real_time_folder(folder) / _UNDECIDED, "")
         raise
     heading, *rows = report.table(tuning, proposal)
@@ -69,13 +71,15 @@ def _tuning(args: argparse.Namespace, project: Project) -> Tuning:
         )
     if not args.vary and not topology.stack.with_timeout(60):
         raise TuningError(f"the timeouts of the stack {topology.stack.kind} are not known: name some with --vary")
+    if args.driver == repeatable_driver():
+        raise TuningError(f"--driver {args.driver}: name the driver of the check in real time, or leave it out")
     if args.rto <= 0 or 0 < args.pause < MIN_PAUSE_S:
         raise TuningError(f"give an --rto above 0, and a --pause of 0 or at least {MIN_PAUSE_S:g}s")
     service = service_of(topology, args.service)
     base = Schedule(
         topology=name_for_schedules(args.topology, project.topologies),
         service=service,
-        driver=_SIMULATION,
+        driver=repeatable_driver(),
         seed=args.seed,
         profile="tune",
         probe_interval=round(min(max(topology.stack.notice_s / 100, 0.008), 0.1), 3),
@@ -116,8 +120,8 @@ def _run(tuning: Tuning, folder: Path, args: argparse.Namespace) -> Row | None:
             return tuning.study(trials, "")
         driver = tuning.next_driver
         # A run in real time needs the whole host.
-        workers = args if driver == _SIMULATION else argparse.Namespace(scheduler=None, jobs=1)
-        runs = confined(folder, "virtual-time") if driver == _SIMULATION else _real_time_folder(folder)
+        workers = args if driver == tuning.base.driver else argparse.Namespace(scheduler=None, jobs=1)
+        runs = confined(folder, "virtual-time") if driver == tuning.base.driver else _real_time_folder(folder)
         run_study(study, trials, runs, ExperimentPlan(driver, _LENGTH_S), workers, progress)
 
 

@@ -226,6 +226,9 @@ class PingLost(BridgeRule):
         # but that is the configuration's choice: the nodes could serve, so the downtime counts.
         return Impact(disturbed=topology.stack.stopped_without(topology, {self.pinged}))
 
+    def chaos_exclusion(self, topology: Topology) -> str | None:
+        return None if self.pinged in topology.stack.pinged else "the members do not ping that machine"
+
     def tolerated_s(self, topology: Topology) -> float:
         """Return the seconds for which the stack tolerates a missing ping node."""
         return topology.stack.ping_loss_timeout_s

@@ -99,6 +99,8 @@ class DiskFull(GuestFault):
     )
 
     def incompatibility(self, topology: Topology) -> str | None:
+        if self.disk == "service" and not any(service.filesystem for service in topology.services.values()):
+            return f"no service with a file system in {topology.name}"
         has_no_disk = self.disk == "data" and not local_disks(topology, self.node)
         return f"{self.node} has no data disk of its own (local_disk)" if has_no_disk else None
 

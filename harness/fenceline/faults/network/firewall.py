@@ -79,6 +79,8 @@ class Firewall(_FirewallFault):
     heal_steps: ClassVar[tuple[StepText, ...]] = (StepText("the firewall of <node> is open again"),)
 
     def chaos_exclusion(self, topology: Topology) -> str | None:
+        if self.node in self.peers:
+            return "a node is not its own peer"
         blocks_clients = "*" in self.peers and set(self.networks) & set(topology.networks_used_as("service"))
         return "the link is up and the service runs, so most clusters cannot detect it" if blocks_clients else None
 

@@ -23,6 +23,7 @@ from fenceline.stacks.capabilities import missing_capabilities_reason
 if TYPE_CHECKING:
     from fenceline.faults.cluster_handle import ClusterHandle, Effect
     from fenceline.model.topology import Topology
+    from fenceline.model.topology_view import NetworkRole
 
 #: This module's section of the fault reference: title, how the faults are injected, how they are healed.
 FAMILY = ("Network, packets", "from outside, in the network", "the queueing discipline or the rules are deleted")
@@ -164,6 +165,14 @@ class PacketKindDrop(PacketDrop):
         StepText("the <kind:totem|arp|iscsi|nfs|ipmi|http|drbd|vrrp|heartbeat> packets on the <network> are dropped"),
     )
     needs: ClassVar[tuple[str, ...]] = ("packets {kind}",)
+
+    def chaos_exclusion(self, topology: Topology) -> str | None:
+        if self.kind == topology.stack.packets:
+            networks = topology.stack.heartbeat_networks(topology)
+        else:
+            roles: dict[str, NetworkRole] = {"arp": "service", "http": "service", "ipmi": "management"}
+            networks = topology.networks_used_as(roles.get(self.kind, "storage"))
+        return None if self.network in networks else "that network does not carry the protocol"
 
     def impact(self, topology: Topology) -> Impact:
         return packet_impacts.traffic_lost(topology, self.network, self.kind, self.percent)
