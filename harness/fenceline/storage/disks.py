@@ -51,7 +51,15 @@ def clustered_mkfs(cluster: str, name: str, filesystem: str, journals: int, devi
         "ocfs2": f"mkfs.ocfs2 -q -x -F --cluster-stack=pcmk --cluster-name={cluster} -N {journals} -T mail -b 4096 "
         f"-C 4096 -J size=8M -L {name[:16]} {device}",
     }[filesystem]
-    return f"blkid -p {device} >/dev/null || {command} </dev/null"
+    return f"! {is_blank_command(device)} || {command} </dev/null"
+
+
+def is_blank_command(device: str) -> str:
+    """Return a shell command that succeeds if ``device`` was never formatted.
+
+    It runs at every boot, and fails if the disk cannot be read. blkid would call such a disk empty.
+    """
+    return f"cmp -s -n 131072 {device} /dev/zero"  # GFS2's superblock is the last, at 64 KiB
 
 
 def make_disk(

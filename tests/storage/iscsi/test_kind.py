@@ -131,7 +131,7 @@ def test_target_creates_a_cluster_file_system_once_before_exporting_it(filesyste
     seed = SeedDisk()
     iscsi.seed_target(topology, seed)
     (line,) = [number for number, text in enumerate(seed.setup) if command in text]
-    assert seed.setup[line].startswith("blkid -p /dev/mapper/fl-shared >/dev/null || mkfs")
+    assert seed.setup[line].startswith("! cmp -s -n 131072 /dev/mapper/fl-shared /dev/zero || mkfs")
     assert line < next(number for number, text in enumerate(seed.setup) if "/enable" in text)
     (disk,) = iscsi.make_disks(topology, tmp_path)
     assert disk.stat().st_size == 128 * 2**20 and disk.read_bytes().count(0) == 128 * 2**20
@@ -149,7 +149,7 @@ def test_target_creates_a_shared_volume_group_with_dlm_metadata(clustered):
     iscsi.seed_target(clustered, seed)
     (line,) = [text for text in seed.setup if "vgcreate" in text]
     assert any(text.startswith("L=") and "/dev/mapper/" in text for text in seed.setup)
-    assert line.startswith("if ! blkid -p /dev/mapper/fl-shared >/dev/null; then pvcreate")
+    assert line.startswith("if cmp -s -n 131072 /dev/mapper/fl-shared /dev/zero; then pvcreate")
     assert line.index("mkfs.gfs2") < line.index("vgchange $L -q -an") < line.index("vgcfgrestore")
     assert_shell(line)
     edit = re.search(r"sed -i '(.*)' /run/vg-shared.txt", line)[1]

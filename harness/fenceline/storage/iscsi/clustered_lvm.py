@@ -9,6 +9,7 @@ from __future__ import annotations
 from fenceline.guest.seed import SeedDisk
 from fenceline.model.managed_resources import AgentOperation, ManagedResource
 from fenceline.model.topology import Topology
+from fenceline.storage.disks import is_blank_command
 from fenceline.storage.iscsi.model import Lun
 
 #: The format version that lvmlockd writes into lock_args, before the cluster name.
@@ -37,7 +38,7 @@ def creation_commands(topology: Topology, lun: Lun, device: str, mkfs: str) -> l
     # The machine sees the disk twice: as the device-mapper device and as the disk beneath it.
     return [
         'L=\'--config devices/filter=["a|^/dev/mapper/|","r|.*|"]\'',
-        f"if ! blkid -p {device} >/dev/null; then pvcreate $L -q -y {device}; vgcreate $L -q {name} {device}; "
+        f"if {is_blank_command(device)}; then pvcreate $L -q -y {device}; vgcreate $L -q {name} {device}; "
         f"lvcreate $L -q -y -Zn -Wn -l 100%FREE -n {lun.name} {name}; {mkfs}; vgchange $L -q -an {name}; "
         f"vgcfgbackup $L -q -f {backup_path} {name}; "
         f'sed -i \'s/^\\tformat = .*/&\\n\\tlock_type = "dlm"\\n\\tlock_args = "{_LOCK_ARGS}:{topology.name}"/; '
