@@ -64,6 +64,14 @@ def test_the_shipped_topology_survives(tmp_path, name):
     replay(tmp_path, *CASES[name])
 
 
+def test_a_disk_that_fails_while_its_storage_host_boots_is_not_formatted_again(tmp_path):
+    actions = (
+        "{fault: shutdown, with: {node: san-01}, at: 1s, for: 2s}, "
+        "{fault: bad-sectors, with: {lun: images}, at: 11s, for: 2s}"
+    )
+    replay(tmp_path, "kvm-ocfs2", actions)
+
+
 def test_a_remote_node_that_returns_takes_nothing_from_a_new_member(tmp_path):
     actions = (
         "{fault: software-stop, with: {nodes: [node2]}, at: 4s}, "

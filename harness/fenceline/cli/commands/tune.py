@@ -139,8 +139,8 @@ def _progress(tuning: Tuning, trials: Trials) -> Callable[[str], None]:
         nonlocal last_status, last_s
         status = f"{tuning.activity}; {trials.count} runs so far"
         if status != last_status or HOST_CLOCK.now() - last_s > _PROGRESS_INTERVAL_S:
-            # Without a finished run, the campaign's line says what takes so long, such as building an image.
-            log_progress(status if status != last_status else f"  {line.strip()}")
+            is_starting = status == last_status and not trials.count  # the line says why, such as a kernel's build
+            log_progress(f"  {line.strip()}" if is_starting else status)
             last_status, last_s = status, HOST_CLOCK.now()
 
     return log
