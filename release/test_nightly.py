@@ -2,6 +2,7 @@
 
 import contextlib
 import subprocess
+from pathlib import Path
 
 import pytest
 
@@ -91,6 +92,16 @@ def test_a_remote_node_that_returns_takes_nothing_from_a_new_member(tmp_path):
 def test_a_node_that_can_open_no_files_gives_its_service_up_in_time(tmp_path):
     actions = "{fault: file-exhaustion, with: {node: node1}, at: 2s, for: 22.1s}"
     replay(tmp_path, "services-3", actions, "virtual-machine")
+
+
+@pytest.mark.xfail(
+    strict=True,
+    raises=subprocess.CalledProcessError,
+    reason="while pacemaker-schedulerd is killed in a loop, a guest spins and virtual time stands still",
+)
+def test_an_episode_with_a_daemon_that_keeps_dying_ends(tmp_path):
+    schedule = Path(__file__).parent / "cases" / "spinning-guest.yaml"
+    subprocess.run(["timeout", "600", FENCELINE, "chaos", "replay", schedule, "-o", tmp_path], check=True)
 
 
 def replay(tmp_path, topology: str, actions: str, hardware: str = "server") -> None:

@@ -331,3 +331,8 @@ def test_the_first_reaction_belongs_to_the_last_action_before_it(react, expected
     react(log.add(5, "scenario", None, "chaos.hit", number=0).add(10, "scenario", None, "chaos.hit", number=1))
     reaction = first_reaction(History(sorted(log.end(20).events, key=lambda event: event.t_ns), log.topology))
     assert (reaction.action if isinstance(expected, int) else reaction) == expected
+
+
+@pytest.mark.xfail(strict=True, reason="only the automatic candidates know the limit of Patroni's manual")
+def test_no_generated_value_is_below_the_manuals_limit():
+    assert ("stack.ttl=15s",) not in tuning_of("--rto", "30s", "--vary", "stack.ttl", topology="pgsql-patroni").named

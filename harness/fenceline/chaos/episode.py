@@ -293,7 +293,7 @@ def outcome_of(judgement: Judgement, context: ScenarioContext) -> Outcome:
         trace=tuple(next((event.trace for event in reversed(events) if isinstance(event, EpisodeEnd)), ())),
         failovers=tuple(failover_durations(judgement)),
         last_failover=last_failover(judgement.failovers, events),
-        reaction=history and first_reaction(history),
+        reaction=first_reaction(history) if history else None,
         starved_s=_starved_s(history) if history else 0.0,
         redundancy=redundancy_duration(judgement),
         seconds=float(judgement.figures.get("seconds", 0.0)),

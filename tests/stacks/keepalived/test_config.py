@@ -297,3 +297,12 @@ def test_the_proxy_survives_a_failure_of_the_boot_script():
     seed = SeedDisk()
     KeepalivedStack(load_topology("haproxy-keepalived"), {}, lambda node: True).seed_member("lb1", seed)
     assert any("fenceline-late" in path and "KillMode=process" in text for path, (text, _) in seed.files.items())
+
+
+@pytest.mark.xfail(strict=True, reason="it is refused only when the cluster starts")
+def test_an_application_that_keepalived_does_not_start_is_refused_with_the_topology():
+    topology = load_topology("haproxy-keepalived")
+    web = topology.services["web"]
+    group = (web.group[0], web.group[1].model_copy(update={"name": "nginx"}))
+    topology = topology.model_copy(update={"services": {"web": web.model_copy(update={"group": group})}})
+    assert any("starts no nginx" in problem for problem in topology.stack.problems(topology))
