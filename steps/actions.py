@@ -22,7 +22,7 @@ from fenceline.scenario.context import ScenarioContext
 from fenceline.scenario.step_requirements import injects, needs, plans
 from fenceline.scenario.watcher import await_recovery
 
-_LOSSES = "packet-drop", "packet-kind-drop", "packet-size-drop", "packet-loss-bursts", "link-loss"
+_LOSSES = "packet-drop", "packet-size-drop", "packet-loss-bursts", "one-way"
 
 
 @when(phrase(r"as many of the packets on the <network> are dropped as the cluster tolerates"))

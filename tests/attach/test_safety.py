@@ -78,7 +78,7 @@ def test_a_destination_cannot_be_an_option_of_ssh(capsys):
 
 @pytest.mark.parametrize(
     "name",
-    ["configuration-lost", "configuration-spoilt", "drbd-split-brain", "drbd-resync", "disk-full", "fencing-off"],
+    ["configuration-lost", "configuration-spoilt", "drbd-split-brain", "drbd-resync", "disk-full", "config-change"],
 )
 def test_destructive_faults_are_not_offered(name):
     assert name in FAULTS and "not offered" in live_refusal(SimpleNamespace(name=name), None)

@@ -26,7 +26,7 @@ def test_everything_selects_all_faults_except_seeded_defects():
 
 def test_no_shipped_profile_selects_a_seeded_defect():
     defects = {name for name in FAULTS if hasattr(FAULTS[name], "not_in_chaos")}
-    assert {"fence-device-lies", "fencing-off", "vip-stranger", "manual-fencing"} <= defects
+    assert {"fence-device-lies", "vip-stranger", "manual-fencing"} <= defects
     for name in SHIPPED:
         assert not defects & set(load_profile(name).weights())
 

@@ -49,7 +49,6 @@ EXAMPLES: dict[str, tuple[str, dict, dict | None]] = {
     "fence-device-slow": ("web-iscsi", {"node": "rs-01"}, {"node": "rs-01", "seconds": 3}),
     "fence-device-wrong-node": ("web-iscsi", {"node": "rs-01", "other": "rs-02"}, None),
     "fence-watchdog-dead": ("web-iscsi-sbd", {"node": "rs-01"}, None),
-    "fencing-off": ("web-iscsi", {}, None),
     "file-exhaustion": ("web-iscsi", {"node": "rs-01"}, None),
     "garp-drop": ("web-iscsi", {"service": "web"}, None),
     "hang": ("web-iscsi", {"node": "rs-01"}, None),
@@ -78,7 +77,7 @@ EXAMPLES: dict[str, tuple[str, dict, dict | None]] = {
         {"sender": "rs-01", "receiver": "rs-02", "networks": "heartbeat"},
         {"sender": "rs-01", "receiver": "rs-02", "networks": "heartbeat,service"},
     ),
-    "packet-corrupt": (
+    "packet-damage": (
         "web-iscsi",
         {"node": "rs-01", "network": "heartbeat"},
         {"node": "rs-01", "network": "heartbeat", "percent": 5},
@@ -89,11 +88,8 @@ EXAMPLES: dict[str, tuple[str, dict, dict | None]] = {
         {"node": "rs-01", "network": "heartbeat", "delay": 1},
     ),
     "packet-drop": ("web-iscsi", {"network": "heartbeat", "percent": 10}, {"network": "heartbeat", "percent": 20}),
-    "packet-duplicate": ("web-iscsi", {"node": "rs-01", "network": "heartbeat"}, None),
     "packet-hold": ("web-iscsi", {"node": "rs-01", "network": "heartbeat"}, None),
-    "packet-kind-drop": ("web-iscsi", {"network": "heartbeat"}, {"network": "heartbeat", "percent": 20}),
     "packet-loss-bursts": ("web-iscsi", {"node": "rs-01", "network": "heartbeat"}, None),
-    "packet-reorder": ("web-iscsi", {"node": "rs-01", "network": "heartbeat"}, None),
     "panic": ("web-iscsi", {"node": "rs-01"}, None),
     "partition": (
         "web-iscsi-3",

@@ -95,8 +95,18 @@ def test_daemon_on_the_wrong_node_is_incompatible(topology, node, daemon, messag
     [
         ("web-nfs-heartbeat", "maintenance", {}, "the heartbeat stack .* offers no maintenance"),
         ("lvs-keepalived", "maintenance", {}, "the keepalived stack .* offers no maintenance"),
-        ("web-nfs-heartbeat", "fencing-off", {}, "the heartbeat stack .* offers no .*fencing switch"),
-        ("lvs-keepalived", "fencing-off", {}, "the keepalived stack .* offers no .*fencing switch"),
+        (
+            "web-nfs-heartbeat",
+            "config-change",
+            {"key": "stonith-enabled", "value": "false"},
+            "the heartbeat stack .* offers no .*configuration",
+        ),
+        (
+            "lvs-keepalived",
+            "config-change",
+            {"key": "stonith-enabled", "value": "false"},
+            "the keepalived stack .* offers no .*configuration",
+        ),
         ("lvs-keepalived", "standby", {"node": "lb-01"}, "no standby"),
         ("lvs-keepalived", "config-change", {}, "no configuration"),
         ("web-nfs-heartbeat", "ban", {"service": "web", "node": "node1"}, "no ban"),

@@ -486,11 +486,8 @@ def test_standby_of_a_node_that_the_cluster_does_not_list(cluster):
             getattr(make_fault("standby", node=NODE), part)(*((cluster, 0) if part == "confirm" else (cluster,)))
 
 
-@pytest.mark.parametrize(
-    ("name", "key", "value", "undone"),
-    [("maintenance", "maintenance-mode", "true", "false"), ("fencing-off", "stonith-enabled", "false", "true")],
-)
-def test_cluster_property_is_set_and_restored(cluster, name, key, value, undone):
+def test_maintenance_mode_is_set_and_restored(cluster):
+    name, key, value, undone = "maintenance", "maintenance-mode", "true", "false"
     active = cluster.faults.inject(make_fault(name))
     assert cluster.stack.properties == {key: value} and active.fault.targets == ()
     cluster.stack.deaf = True

@@ -290,10 +290,8 @@ def test_tick_is_at_its_offset_in_struct_timex():
     assert 'pack_into("I", raw, 0, 0x4000)' in _SET_TICK_SCRIPT
 
 
-@pytest.mark.parametrize(
-    ("name", "value", "opposite"), [("maintenance", "true", "false"), ("fencing-off", "false", "true")]
-)
-def test_properties_are_set_and_restored(cluster, name, value, opposite):
+def test_properties_are_set_and_restored(cluster):
+    name, value, opposite = "maintenance", "true", "false"
     namespace = {}
     cluster.stack.set_property = namespace.__setitem__
     cluster.stack.property = cluster.stack.original_property = namespace.get

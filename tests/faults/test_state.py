@@ -136,10 +136,10 @@ def test_conflicting_claims_refuse_the_second_fault(make, first, second, claimed
             ("daemon-hang", {"node": "rs-01", "daemon": "pacemakerd"}),
         ),
         (("power-off", {"node": "rs-01"}), ("power-off", {"node": "rs-02"})),
-        (("fencing-off", {}), ("maintenance", {})),
+        (("config-change", {"key": "stonith-enabled", "value": "false"}), ("maintenance", {})),
         (("fence-device-lies", {"node": "rs-01"}), ("hang", {"node": "rs-01"})),
         (("service-kill", {"node": "rs-01", "service": "web"}), ("service-kill", {"node": "rs-01", "service": "web"})),
-        (("packet-kind-drop", {"network": "heartbeat"}), ("packet-drop", {"network": "heartbeat", "percent": 5})),
+        (("packet-drop", {"network": "heartbeat"}), ("packet-drop", {"network": "heartbeat", "percent": 5})),
     ],
 )
 def test_unrelated_faults_do_not_conflict(make, first, second):

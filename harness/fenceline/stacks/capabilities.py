@@ -14,7 +14,6 @@ starts.
 - ``configuration``: the nodes share one configuration.
 - ``maintenance``: the cluster can stop managing all resources.
 - ``service switch``: the cluster can keep a service stopped.
-- ``fencing switch``: fencing can be turned off.
 - ``BMC``: each node has its own fence device.
 - ``watchdog``: SBD feeds a watchdog on each node.
 - ``nfs``, ``iscsi``: the kind of storage.
@@ -77,7 +76,7 @@ def components(topology: Topology) -> tuple[str, ...]:
 
 def packet_kinds(topology: Topology) -> frozenset[str]:
     """Return the kinds of packets that the machines of ``topology`` exchange (see the packet faults)."""
-    kinds = {"arp", "http", topology.stack.packets} - {""}
+    kinds = {"all", "arp", "http", topology.stack.packets} - {""}
     if any(network.subnet6 for network in topology.networks.values()):
         kinds -= {"http", "vrrp"}  # the filters for these match only IPv4
     if IPMI in topology.fencing.devices:

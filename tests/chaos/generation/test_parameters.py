@@ -154,7 +154,7 @@ def test_only_what_exists_is_filled_or_silenced():
 
 
 def test_no_protocol_is_dropped_on_a_network_that_lacks_it():
-    actions = actions_of(generator_of("web-iscsi", Profile(mode="any", faults={"packet-kind-drop": 1})), 20)
+    actions = actions_of(generator_of("web-iscsi", Profile(mode="any", faults={"packet-drop": 1})), 20)
     assert {each.parameters["network"] for each in actions if each.parameters.get("kind") == "iscsi"} == {"storage"}
 
 

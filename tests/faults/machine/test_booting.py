@@ -13,7 +13,7 @@ from tests.fakes import make_cluster
 
 CASES = [
     ("web-iscsi", "packet-delay", {"node": "rs-01", "network": "service"}, "rs-01"),
-    ("web-iscsi", "packet-corrupt", {"node": "rs-01", "network": "service"}, "rs-01"),
+    ("web-iscsi", "packet-damage", {"node": "rs-01", "network": "service"}, "rs-01"),
     ("web-iscsi", "target-stop", {}, "san-01"),
     ("web-iscsi", "session-logout", {"node": "rs-01"}, "rs-01"),
     ("web-iscsi", "disk-errors", {"lun": "www"}, "san-01"),

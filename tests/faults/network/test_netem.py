@@ -20,7 +20,7 @@ def test_ping_request_passes_through_netem(tmp_path, at_port, sender, destinatio
         cluster.fabric.queues = lambda node, network: frozenset({"netem"} if at_port else ())
         for session in cluster.sessions.values():
             session.answer = lambda command: (0, LOST)
-        fault = make_fault("packet-corrupt", node="rs-01", network="heartbeat", percent=5)
+        fault = make_fault("packet-damage", node="rs-01", network="heartbeat", percent=5)
         assert fault.confirm(cluster, 0)["lost_percent"] == 5
         (pinged,) = cluster.sessions[sender].commands
         assert destination in pinged and not [
@@ -34,4 +34,4 @@ def test_ping_request_passes_through_netem(tmp_path, at_port, sender, destinatio
 
 @pytest.mark.parametrize(("percent", "pings"), [(20, 200), (0.5, 1000), (0.01, 2000)])
 def test_small_percentage_uses_more_pings(percent, pings):
-    assert make_fault("packet-corrupt", node="rs-01", network="heartbeat", percent=percent)._ping_settings[0] == pings
+    assert make_fault("packet-damage", node="rs-01", network="heartbeat", percent=percent)._ping_settings[0] == pings

@@ -13,6 +13,7 @@ import pytest
 from fenceline.core.errors import FaultError
 from fenceline.faults import make_fault
 from fenceline.faults.background import worker_of
+from fenceline.faults.compatibility import incompatibility
 from fenceline.faults.network.flap import Phases
 from fenceline.machines.network.measurement import Watch
 from fenceline.model.impact import Impact
@@ -119,10 +120,14 @@ def test_two_partitions_at_once_are_healed_one_by_one(net):
         ("one-way", {"sender": "node1", "receiver": "node1", "networks": "heartbeat-a"}, "itself"),
         ("link-flap", {"node": "node1", "networks": "heartbeat-a", "down": 0}, "from 0.1"),
         ("rate-limit", {"node": "node1", "network": "heartbeat-a", "kbit": 5}, "above 10"),
-        ("packet-kind-drop", {"network": "heartbeat-a", "kind": "smtp"}, "not one of"),
+        ("packet-drop", {"network": "heartbeat-a", "kind": "smtp"}, "not one of"),
         ("packet-delay", {"node": "node1", "network": "heartbeat-a", "delay": "100ms", "jitter": "200ms"}, "jitter"),
-        ("packet-corrupt", {"node": "node1", "network": "heartbeat-a", "percent": 101}, "at most 100"),
-        ("packet-reorder", {"node": "node1", "network": "heartbeat-a", "percent": 100}, "at most 99"),
+        ("packet-damage", {"node": "node1", "network": "heartbeat-a", "percent": 101}, "at most 100"),
+        (
+            "packet-damage",
+            {"how": "reordered", "node": "node1", "network": "heartbeat-a", "percent": 100},
+            "at most 99",
+        ),
     ],
 )
 def test_out_of_range_parameters_are_refused(name, parameters, message):
@@ -222,7 +227,7 @@ def test_rate_limit_is_measured(net):
 
 @pytest.mark.integration
 def test_one_kind_is_dropped_and_no_other(net):
-    fault = make_fault("packet-kind-drop", network="heartbeat-a", kind="arp")
+    fault = make_fault("packet-drop", network="heartbeat-a", kind="arp")
     with pytest.raises(FaultError, match="still answers ARP"):
         fault.effect(net.cluster)._generate_arp_traffic(net.cluster)
     fault.inject(net.cluster)
@@ -238,21 +243,21 @@ def test_one_kind_is_dropped_and_no_other(net):
     assert net.cluster.fabric.answers_arp("node1", "heartbeat-a", 1.0)
 
 
-def test_a_kind_of_another_stack_is_refused(net):
-    with pytest.raises(FaultError, match="the pacemaker stack of .* offers no packets vrrp; it offers"):
-        make_fault("packet-kind-drop", network="heartbeat-a", kind="vrrp").inject(net.cluster)
+def test_a_kind_of_another_stack_is_refused():
+    reason = incompatibility(make_fault("packet-drop", network="heartbeat", kind="vrrp"), load_topology("web-iscsi"))
+    assert "the pacemaker stack of the topology 'web-iscsi' offers no packets vrrp; it offers" in reason
 
 
 def test_heartbeat_packets_use_the_port_of_the_topology():
     topology = load_topology("web-nfs-heartbeat")
-    fault = make_fault("packet-kind-drop", network="heartbeat", kind="heartbeat")
+    fault = make_fault("packet-drop", network="heartbeat", kind="heartbeat")
     assert fault._packet_filter(topology).nft == "udp dport 694"
     stack = topology.stack.model_copy(update={"udpport": 1694})
     assert fault._packet_filter(topology.model_copy(update={"stack": stack})).nft == "udp dport 1694"
 
 
 def test_drops_of_different_kinds_are_independent(net):
-    arp, totem = (make_fault("packet-kind-drop", network="heartbeat-a", kind=kind) for kind in ("arp", "totem"))
+    arp, totem = (make_fault("packet-drop", network="heartbeat-a", kind=kind) for kind in ("arp", "totem"))
     arp.inject(net.cluster)
     totem.inject(net.cluster)
     arp.heal(net.cluster)
@@ -310,8 +315,8 @@ def test_queued_frames_are_counted_however_long_the_harness_stalls(net, monkeypa
 @pytest.mark.integration
 @pytest.mark.parametrize("percent", [30, 100])
 def test_link_loss_affects_one_direction(net, percent):
-    forward = make_fault("link-loss", sender="node1", receiver="node2", networks="heartbeat-a", percent=percent)
-    back = make_fault("link-loss", sender="node2", receiver="node1", networks="heartbeat-a", percent=percent)
+    forward = make_fault("one-way", sender="node1", receiver="node2", networks="heartbeat-a", percent=percent)
+    back = make_fault("one-way", sender="node2", receiver="node1", networks="heartbeat-a", percent=percent)
     with pytest.raises(FaultError, match="not confirmed: 0.0 % of"):
         forward.confirm(net.cluster, 0)
     forward.inject(net.cluster)
@@ -319,7 +324,7 @@ def test_link_loss_affects_one_direction(net, percent):
         assert forward.confirm(net.cluster, 0)["lost_percent"] == pytest.approx(percent, abs=25)
         with pytest.raises(FaultError, match="not confirmed: 0.0 % of"):
             back.confirm(net.cluster, 0)
-        another = make_fault("link-loss", sender="node1", receiver="node2", networks="heartbeat-a", percent=1)
+        another = make_fault("one-way", sender="node1", receiver="node2", networks="heartbeat-a", percent=1)
         with pytest.raises(FaultError, match="were lost, 1 % wanted"):
             another.confirm(net.cluster, 0)
     finally:
@@ -329,7 +334,7 @@ def test_link_loss_affects_one_direction(net, percent):
 
 
 def test_impact_of_link_loss(net):
-    def impact_of(percent, networks="heartbeat-a", name="link-loss", **more):
+    def impact_of(percent, networks="heartbeat-a", name="one-way", **more):
         return make_fault(
             name,
             sender="node1",

@@ -42,9 +42,9 @@ QUIET = Ping(200, 200, 0, 0, 0.3, 0.1)
     [
         ("packet-delay", {"delay": "50ms"}, Ping(200, 200, 0, 0, 51.0, 0.4)),
         ("packet-delay", {"delay": "50ms", "jitter": "10ms"}, Ping(200, 200, 0, 30, 50.0, 9.0)),
-        ("packet-duplicate", {"percent": 20}, Ping(200, 200, 44, 0, 0.3, 0.1)),
-        ("packet-reorder", {"percent": 30}, Ping(200, 200, 0, 51, 14.0, 9.0)),
-        ("packet-corrupt", {"percent": 10}, Ping(200, 183, 0, 0, 0.3, 0.1)),
+        ("packet-damage", {"how": "duplicated", "percent": 20}, Ping(200, 200, 44, 0, 0.3, 0.1)),
+        ("packet-damage", {"how": "reordered", "percent": 30}, Ping(200, 200, 0, 51, 14.0, 9.0)),
+        ("packet-damage", {"percent": 10}, Ping(200, 183, 0, 0, 0.3, 0.1)),
         ("packet-loss-bursts", {"percent": 20, "burst": 4}, Ping(1000, 790, 0, 0, 0.3, 0.1, gaps=51)),
         ("packet-hold", {"period": "400ms"}, Ping(100, 100, 0, 0, 210.0, 118.0)),
     ],
@@ -61,7 +61,7 @@ def test_missing_jitter_is_unconfirmed():
 
 
 def test_wrong_percentage_is_unconfirmed():
-    fault = make_fault("packet-corrupt", node="rs-01", network="heartbeat", percent=50)
+    fault = make_fault("packet-damage", node="rs-01", network="heartbeat", percent=50)
     assert fault._evidence_in(Ping(200, 150, 0, 0, 0.3, 0.1)) is None
 
 

@@ -7,7 +7,7 @@ import time
 import pytest
 
 from fenceline.faults.admin.cluster_software import ComponentStop
-from fenceline.faults.admin.commands import FencingOff
+from fenceline.faults.admin.commands import ConfigChange
 from fenceline.judge.invariants.lost_members import unfenced_losses
 from fenceline.judge.pending import pending_items
 from fenceline.judge.timeline.history import History
@@ -141,7 +141,7 @@ def test_a_repaired_device_is_retried_unless_the_cluster_has_given_up(repaired_a
 
 def test_no_fencing_is_required_while_it_is_disabled():
     log, cluster_topology = without_standby(), topology(3)
-    log.fault(3, "fencing-off", id=2, impact=FencingOff().impact(cluster_topology))
+    log.fault(3, "config-change", id=2, impact=ConfigChange("stonith-enabled", "false").impact(cluster_topology))
     assert log.end(100).check(NAME).verdict is PASS
     assert not pending_items(History([event for event in log.events if event.t_ns < ns(50)], cluster_topology), ns(50))
 

@@ -21,6 +21,7 @@ from fenceline.model.event import FaultBegin, HealthCheck
 from fenceline.model.impact import Impact
 from fenceline.stacks.attached import Change
 from fenceline.stacks.base import HasProperties, MaintainsNodes, require_ability
+from fenceline.stacks.capabilities import missing_capabilities_reason
 
 if TYPE_CHECKING:
     from fenceline.faults.cluster_handle import ClusterHandle
@@ -30,6 +31,7 @@ if TYPE_CHECKING:
 FAMILY = ("Administration", "with the cluster's own commands", "the opposite command is run")
 
 _LEAVE_TIMEOUT_S = 40.0  # time until a service must have left a node from which it is banned
+_MAINTENANCE_MODE = "maintenance-mode"
 _PROPAGATION_TIMEOUT_S = 20.0  # time until a change must have reached every member
 _CONFIRM_PID_FILE = "/run/fenceline-confirm.pid"  # the pid of stonith_admin --confirm
 # Heartbeat reports standby only after the peer has taken over everything, including a database
@@ -168,7 +170,13 @@ class ConfigChange(OnCluster):
     needs: ClassVar[tuple[str, ...]] = ("configuration",)
     inject_steps: ClassVar[tuple[StepText, ...]] = (
         StepText("the property <key> of the cluster is changed to <value>"),
+        StepText("fencing is switched off in the cluster's configuration", key="stonith-enabled", value="false"),
     )
+
+    def incompatibility(self, topology: Topology) -> str | None:
+        """Refuse to switch off the fencing of a cluster that has none, which would be confirmed without an effect."""
+        is_fencing_off = (self.key, self.value) == ("stonith-enabled", "false")
+        return missing_capabilities_reason(topology, ["fencing"]) if is_fencing_off else None
 
     def chaos_exclusion(self, topology: Topology) -> str | None:
         return None if self == ConfigChange() else "another property may switch off what the invariants rely on"
@@ -267,52 +275,39 @@ class Standby(OnNode):
         return {"standby": expected}
 
 
-@dataclass(frozen=True)
-class _ClusterProperty(OnCluster):
-    """Base class of faults that set a boolean cluster property. Healing sets the opposite value."""
-
-    property_name: ClassVar[str]
-    value: ClassVar[str]
-
-    def claims(self, topology: Topology) -> frozenset[Claim]:
-        return frozenset({Claim(f"the property {self.property_name}")})
-
-    def _query(self, cluster: ClusterHandle) -> str:
-        return _properties(cluster).property(self.property_name) or ""
-
-    def impact(self, topology: Topology) -> Impact:
-        return common_impacts.property_set(topology, self.property_name, self.value)
-
-    def inject(self, cluster: ClusterHandle) -> None:
-        _properties(cluster).set_property(self.property_name, self.value)
-
-    def confirm(self, cluster: ClusterHandle, since_ns: int) -> dict[str, Any]:
-        current = self._query(cluster)
-        if current != self.value:
-            raise FaultError(f"not confirmed: {self.property_name} is {current or 'not set'}, not {self.value}")
-        return {self.property_name: current}
-
-    def heal(self, cluster: ClusterHandle) -> None:
-        _properties(cluster).set_property(self.property_name, {"true": "false", "false": "true"}[self.value])
-
-    def confirm_healed(self, cluster: ClusterHandle) -> dict[str, Any]:
-        current = self._query(cluster)
-        if current == self.value:
-            raise FaultError(f"{self.property_name} is still {current}")
-        return {self.property_name: current}
-
-
 @fault
 @dataclass(frozen=True)
-class Maintenance(_ClusterProperty):
+class Maintenance(OnCluster):
     """Puts the cluster into maintenance mode, in which it does not start, stop or recover any resource."""
 
     name: ClassVar[str] = "maintenance"
     needs: ClassVar[tuple[str, ...]] = ("maintenance",)
     inject_steps: ClassVar[tuple[StepText, ...]] = (StepText("the cluster is put into maintenance mode"),)
     heal_steps: ClassVar[tuple[StepText, ...]] = (StepText("the cluster is taken out of maintenance mode"),)
-    property_name: ClassVar[str] = "maintenance-mode"
-    value: ClassVar[str] = "true"
+
+    def claims(self, topology: Topology) -> frozenset[Claim]:
+        return frozenset({Claim(f"the property {_MAINTENANCE_MODE}")})
+
+    def impact(self, topology: Topology) -> Impact:
+        return common_impacts.property_set(topology, _MAINTENANCE_MODE, "true")
+
+    def inject(self, cluster: ClusterHandle) -> None:
+        _properties(cluster).set_property(_MAINTENANCE_MODE, "true")
+
+    def confirm(self, cluster: ClusterHandle, since_ns: int) -> dict[str, Any]:
+        current = _properties(cluster).property(_MAINTENANCE_MODE)
+        if current != "true":
+            raise FaultError(f"not confirmed: {_MAINTENANCE_MODE} is {current or 'not set'}, not true")
+        return {_MAINTENANCE_MODE: current}
+
+    def heal(self, cluster: ClusterHandle) -> None:
+        _properties(cluster).set_property(_MAINTENANCE_MODE, "false")
+
+    def confirm_healed(self, cluster: ClusterHandle) -> dict[str, Any]:
+        current = _properties(cluster).property(_MAINTENANCE_MODE) or ""
+        if current == "true":
+            raise FaultError(f"{_MAINTENANCE_MODE} is still true")
+        return {_MAINTENANCE_MODE: current}
 
     def change(self) -> tuple[Change, str]:
         return "maintenance-mode", ""
@@ -384,19 +379,6 @@ class NodeMaintenance(OnNode):
         possible = [name for name in topology.services if self.node in topology.preferred_nodes(name)]
         names = possible if "*" in self.services else self.services
         return Impact(ineligible=frozenset({self.node}), unmanaged_on=frozenset((name, self.node) for name in names))
-
-
-@fault
-@dataclass(frozen=True)
-class FencingOff(_ClusterProperty):
-    """Disables fencing in the cluster's configuration (``stonith-enabled=false``)."""
-
-    name: ClassVar[str] = "fencing-off"
-    not_in_chaos: ClassVar[str] = "without fencing no cluster can guarantee a single mount and a single writer"
-    needs: ClassVar[tuple[str, ...]] = ("fencing", "fencing switch")
-    inject_steps: ClassVar[tuple[StepText, ...]] = (StepText("fencing is switched off in the cluster's configuration"),)
-    property_name: ClassVar[str] = "stonith-enabled"
-    value: ClassVar[str] = "false"
 
 
 @fault

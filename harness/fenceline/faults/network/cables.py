@@ -1,4 +1,4 @@
-"""Unplugged cables and random packet loss, injected in the fabric (the virtual network between the machines)."""
+"""Unplugged cables, injected in the fabric (the virtual network between the machines)."""
 
 from __future__ import annotations
 
@@ -9,22 +9,21 @@ from operator import or_
 from typing import TYPE_CHECKING, Annotated, Any, ClassVar
 
 from fenceline.core.wait import pause
-from fenceline.faults.base import OnCluster, OnNode, fault
+from fenceline.faults.base import OnNode, fault
 from fenceline.faults.claims import CableOf, Claim
 from fenceline.faults.network.bridge_rule import DropsPackets
-from fenceline.faults.parameters import Network, Networks, Nodes, Percent, Seconds
+from fenceline.faults.parameters import Networks, Nodes, Seconds
 from fenceline.faults.step_text import StepContext, StepText, all_members
-from fenceline.machines.network.packets import Packets
-from fenceline.model import common_impacts, packet_impacts
+from fenceline.model import common_impacts
 from fenceline.model.event import LinkDown
 from fenceline.model.impact import Impact
 
 if TYPE_CHECKING:
-    from fenceline.faults.cluster_handle import Cables, ClusterHandle, Effect
+    from fenceline.faults.cluster_handle import Cables, ClusterHandle
     from fenceline.model.topology import Topology
 
 #: This module's section of the fault reference: title, how the faults are injected, how they are healed.
-FAMILY = ("Network, cables and packet loss", "from outside, with rules on the switch ports", "the rules are deleted")
+FAMILY = ("Network, cables", "from outside, with rules on the switch ports", "the rules are deleted")
 
 
 def _all_networks(context: StepContext, arguments: Mapping[str, Any]) -> tuple[str, ...]:
@@ -136,45 +135,3 @@ class CutOneByOne:
 
     def confirm_healed(self, cluster: ClusterHandle) -> dict[str, Any]:
         return {cut.node: _brief(cut.confirm_healed(cluster)) for cut in self.cuts()}
-
-
-@fault
-@dataclass(frozen=True)
-class PacketDrop(DropsPackets, OnCluster):
-    """Drops a random ``percent`` of the packets that machines send into ``network``. The step that ends in "as the
-    cluster tolerates" uses the highest loss at which, by calculation, Corosync has at most a 0.5 % chance of splitting
-    within 15 seconds.
-    """
-
-    network: Network
-    percent: Annotated[float, Percent(), "share of the packets"]
-    name: ClassVar[str] = "packet-drop"
-    samples: ClassVar[tuple[str, ...]] = (
-        "network={heartbeat-net} percent=1",
-        "network={heartbeat-net} percent=10",
-        "network={heartbeat-net} percent=50",
-        "network={service-net} percent=1",
-        "network={service-net} percent=10",
-        "network={service-net} percent=50",
-        "network={storage-net} percent=1",
-        "network={storage-net} percent=10",
-        "network={storage-net} percent=50",
-        "network={management-net} percent=1",
-        "network={management-net} percent=10",
-        "network={management-net} percent=50",
-    )
-    # The step that ends in "as the cluster tolerates" is defined in ``fenceline.steps.actions``.
-    inject_steps: ClassVar[tuple[StepText, ...]] = (
-        StepText("<percent> % of the packets on the <network> are dropped"),
-    )
-
-    def _packet_filter(self, topology: Topology) -> Packets:
-        """Return the filter for the packets to drop. The default matches all."""
-        return Packets()
-
-    def impact(self, topology: Topology) -> Impact:
-        return packet_impacts.packets_lost(topology, self.network, self.percent)
-
-    def effect(self, cluster: ClusterHandle) -> Effect:
-        packets = self._packet_filter(cluster.topology)
-        return cluster.backend.packet_filter.packets(self._table, self.network, packets, self.percent)

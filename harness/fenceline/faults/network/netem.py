@@ -16,7 +16,7 @@ from fenceline.faults.base import fault
 from fenceline.faults.boot import has_kernel, is_up_after_boot
 from fenceline.faults.network.sampling_error import SIGMAS, min_sample_size, tolerance_percent
 from fenceline.faults.network.traffic import NodeTraffic
-from fenceline.faults.parameters import Number, Percent, Seconds
+from fenceline.faults.parameters import Choice, Number, Percent, Seconds
 from fenceline.faults.step_text import StepText
 from fenceline.guest.ping import Ping, parse_ping, ping_command
 from fenceline.machines.network.packets import Shaping
@@ -167,70 +167,47 @@ class _NetemPercent(_Netem):
 
 @fault
 @dataclass(frozen=True)
-class PacketDuplicate(_NetemPercent):
-    """Duplicates ``percent`` of the packets of ``node`` in ``network``."""
-
-    name: ClassVar[str] = "packet-duplicate"
-    inject_steps: ClassVar[tuple[StepText, ...]] = (
-        StepText("<percent> % of the packets of <node> on the <network> are duplicated"),
-    )
-
-    def impact(self, topology: Topology) -> Impact:
-        return Impact()
-
-    def _shaping(self) -> Shaping:
-        return Shaping(duplicated=self.percent)
-
-    def _evidence_in(self, ping: Ping) -> dict[str, Any] | None:
-        return {"duplicates": ping.duplicates} if self._matches_percent(ping.duplicates, ping.sent) else None
-
-
-@fault
-@dataclass(frozen=True)
-class PacketReorder(_NetemPercent):
-    """Reorders the packets of ``node`` in ``network``: ``percent`` of them overtake the rest, which are delayed by 20
-    ms.
+class PacketDamage(_NetemPercent):
+    """Damages ``percent`` of the packets of ``node`` in ``network``. A corrupted packet has one bit flipped. Reordered
+    packets overtake the rest, which are delayed by 20 ms.
     """
 
-    percent: Annotated[float, Percent(high=99), "share of the packets"] = 10.0
-    name: ClassVar[str] = "packet-reorder"
-    inject_steps: ClassVar[tuple[StepText, ...]] = (
-        StepText("<percent> % of the packets of <node> on the <network> are reordered"),
-    )
-
-    def impact(self, topology: Topology) -> Impact:
-        return packet_impacts.packets_delayed(topology, self.network, self.node, _REORDER_DELAY_S)
-
-    def _shaping(self) -> Shaping:
-        return Shaping(delay=_REORDER_DELAY_S, reordered=self.percent)
-
-    def _evidence_in(self, ping: Ping) -> dict[str, Any] | None:
-        return {"reordered": ping.reordered} if ping.reordered else None
-
-
-@fault
-@dataclass(frozen=True)
-class PacketCorrupt(_NetemPercent):
-    """Flips one bit in ``percent`` of the packets of ``node`` in ``network``."""
-
-    name: ClassVar[str] = "packet-corrupt"
+    how: Annotated[str, Choice(("corrupted", "duplicated", "reordered"))] = "corrupted"
+    name: ClassVar[str] = "packet-damage"
     samples: ClassVar[tuple[str, ...]] = (
         "node={active} network={heartbeat-net} percent=1",
         "node={active} network={heartbeat-net} percent=20",
+        "node={active} network={heartbeat-net} how=duplicated",
+        "node={active} network={heartbeat-net} how=reordered",
     )
-    inject_steps: ClassVar[tuple[StepText, ...]] = (
-        StepText("<percent> % of the packets of <node> on the <network> are corrupted"),
+    inject_steps: ClassVar[tuple[StepText, ...]] = tuple(
+        StepText(f"<percent> % of the packets of <node> on the <network> are {how}", how=how)
+        for how in ("corrupted", "duplicated", "reordered")
     )
+
+    def __post_init__(self) -> None:
+        if self.how == "reordered" and self.percent > 99:
+            raise ValueError("percent: at most 99 % can be reordered, because they must overtake others")
 
     def impact(self, topology: Topology) -> Impact:
-        # The receiver drops packets with a bad checksum.
-        return packet_impacts.packets_lost(topology, self.network, self.percent, self.node)
+        if self.how == "corrupted":  # the receiver drops packets with a bad checksum
+            return packet_impacts.packets_lost(topology, self.network, self.percent, self.node)
+        if self.how == "reordered":
+            return packet_impacts.packets_delayed(topology, self.network, self.node, _REORDER_DELAY_S)
+        return Impact()
 
     def _shaping(self) -> Shaping:
-        return Shaping(corrupted=self.percent)
+        return {
+            "corrupted": Shaping(corrupted=self.percent),
+            "duplicated": Shaping(duplicated=self.percent),
+            "reordered": Shaping(delay=_REORDER_DELAY_S, reordered=self.percent),
+        }[self.how]
 
     def _evidence_in(self, ping: Ping) -> dict[str, Any] | None:
-        # Corrupted packets are dropped, so they show up as loss.
+        if self.how == "reordered":
+            return {"reordered": ping.reordered} if ping.reordered else None
+        if self.how == "duplicated":
+            return {"duplicates": ping.duplicates} if self._matches_percent(ping.duplicates, ping.sent) else None
         lost = ping.sent - ping.received
         return {"lost_percent": round(ping.lost_percent, 2)} if self._matches_percent(lost, ping.sent) else None
 

@@ -127,19 +127,25 @@ class Partition(_LostLinks):
 @fault
 @dataclass(frozen=True)
 class OneWay(_LostLinks):
-    """Drops everything that ``sender`` sends to ``receiver`` in ``networks``. The opposite direction still works."""
+    """Drops a random ``percent`` of the frames that ``sender`` sends to ``receiver`` in ``networks``. The opposite
+    direction still works.
+    """
 
     sender: Node
     receiver: Annotated[Node, "must differ from the sender"]
     networks: Networks
+    percent: Annotated[float, Percent(), "share of the frames"] = 100.0
     name: ClassVar[str] = "one-way"
     samples: ClassVar[tuple[str, ...]] = (
         "sender={active} receiver={standby} networks={heartbeat-nets}",
         "sender={active} receiver={storage-host} networks={storage-net}",
         "sender={active} receiver={real-server} networks={service-net}",
+        "sender={active} receiver={standby} networks={heartbeat-nets} percent=20",
+        "sender={active} receiver={standby} networks={heartbeat-nets} percent=80",
     )
     inject_steps: ClassVar[tuple[StepText, ...]] = (
         StepText("<sender> is not heard by <receiver> any more on the <networks>"),
+        StepText("<percent> % of the packets from <sender> to <receiver> on the <networks> are lost"),
     )
     heal_steps: ClassVar[tuple[StepText, ...]] = _HEAL_STEPS
 
@@ -153,29 +159,12 @@ class OneWay(_LostLinks):
     def links(self, topology: Topology) -> shapes.Links:
         return shapes.one_way(self.sender, self.receiver)
 
-
-@fault
-@dataclass(frozen=True)
-class LinkLoss(OneWay):
-    """Drops a random ``percent`` of the frames that ``sender`` sends to ``receiver`` in ``networks``. Other links are
-    not affected.
-    """
-
-    percent: Annotated[float, Percent(), "share of the frames"] = 50.0
-    name: ClassVar[str] = "link-loss"
-    samples: ClassVar[tuple[str, ...]] = (
-        "sender={active} receiver={standby} networks={heartbeat-nets} percent=20",
-        "sender={active} receiver={standby} networks={heartbeat-nets} percent=80",
-    )
-    inject_steps: ClassVar[tuple[StepText, ...]] = (
-        StepText("<percent> % of the packets from <sender> to <receiver> on the <networks> are lost"),
-    )
-    heal_steps: ClassVar[tuple[StepText, ...]] = _HEAL_STEPS
-
     def _holders(self, topology: Topology) -> set[str]:
         return {self.receiver} if self.percent < 100 else super()._holders(topology)
 
     def effect(self, cluster: ClusterHandle) -> Effect:
+        if self.percent == 100:
+            return super().effect(cluster)
         links = self.links(cluster.topology)
         return cluster.backend.packet_filter.lossy_link(self._table, self.networks, links, self.percent)
 

@@ -1,4 +1,4 @@
-"""Rate limits (tbf) and selective packet drops, injected in the fabric (the virtual network between the machines).
+"""Packet loss and rate limits (tbf), injected in the fabric (the virtual network between the machines).
 
 See ``netem`` for other packet faults.
 """
@@ -12,13 +12,11 @@ from fenceline.core.errors import FaultError
 from fenceline.faults.base import OnCluster, OnNode, fault
 from fenceline.faults.claims import Claim
 from fenceline.faults.network.bridge_rule import DropsPackets
-from fenceline.faults.network.cables import PacketDrop
 from fenceline.faults.parameters import Choice, Count, Network, Number, Percent
 from fenceline.faults.step_text import StepText
 from fenceline.machines.network.packets import Packets, Shaping
 from fenceline.model import common_impacts, packet_impacts
 from fenceline.model.impact import Impact
-from fenceline.stacks.capabilities import missing_capabilities_reason
 
 if TYPE_CHECKING:
     from fenceline.faults.cluster_handle import ClusterHandle, Effect
@@ -123,6 +121,7 @@ class RateLimit(NodeTraffic):
 #: Packet filters by protocol, with the IANA or default ports as (first, last) ranges. A stack may override its own
 #: port.
 PACKET_FILTERS = {
+    "all": Packets(),
     "totem": Packets("udp", ((5404, 5408),)),
     "arp": Packets("arp"),
     "iscsi": Packets("tcp", ((3260, 3260),)),
@@ -138,15 +137,29 @@ PACKET_FILTERS = {
 
 @fault
 @dataclass(frozen=True)
-class PacketKindDrop(PacketDrop):
-    """Drops ``percent`` of the packets of one protocol (``kind``) that machines send into ``network``. Other packets
-    pass.
+class PacketDrop(DropsPackets, OnCluster):
+    """Drops a random ``percent`` of the packets that machines send into ``network``, or only of those of one protocol
+    (``kind``). The step that ends in "as the cluster tolerates" uses the highest loss at which, by calculation,
+    Corosync has at most a 0.5 % chance of splitting within 15 seconds.
     """
 
+    network: Network
     percent: Annotated[float, Percent(), "share of the packets"] = 100.0
-    kind: Annotated[str, Choice(tuple(PACKET_FILTERS)), "the protocol"] = "totem"
-    name: ClassVar[str] = "packet-kind-drop"
+    kind: Annotated[str, Choice(tuple(PACKET_FILTERS)), "the protocol"] = "all"
+    name: ClassVar[str] = "packet-drop"
     samples: ClassVar[tuple[str, ...]] = (
+        "network={heartbeat-net} percent=1",
+        "network={heartbeat-net} percent=10",
+        "network={heartbeat-net} percent=50",
+        "network={service-net} percent=1",
+        "network={service-net} percent=10",
+        "network={service-net} percent=50",
+        "network={storage-net} percent=1",
+        "network={storage-net} percent=10",
+        "network={storage-net} percent=50",
+        "network={management-net} percent=1",
+        "network={management-net} percent=10",
+        "network={management-net} percent=50",
         "network={heartbeat-net} kind=totem percent=1",
         "network={heartbeat-net} kind=totem",
         "network={storage-net} kind=totem",
@@ -161,12 +174,16 @@ class PacketKindDrop(PacketDrop):
         "network={service-net} kind=http",
         "network={storage-net} kind=drbd",
     )
+    # The step that ends in "as the cluster tolerates" is defined in ``fenceline.steps.actions``.
     inject_steps: ClassVar[tuple[StepText, ...]] = (
+        StepText("<percent> % of the packets on the <network> are dropped"),
         StepText("the <kind:totem|arp|iscsi|nfs|ipmi|http|drbd|vrrp|heartbeat> packets on the <network> are dropped"),
     )
     needs: ClassVar[tuple[str, ...]] = ("packets {kind}",)
 
     def chaos_exclusion(self, topology: Topology) -> str | None:
+        if self.kind == "all":
+            return None
         if self.kind == topology.stack.packets:
             networks = topology.stack.heartbeat_networks(topology)
         else:
@@ -175,6 +192,8 @@ class PacketKindDrop(PacketDrop):
         return None if self.network in networks else "that network does not carry the protocol"
 
     def impact(self, topology: Topology) -> Impact:
+        if self.kind == "all":
+            return packet_impacts.packets_lost(topology, self.network, self.percent)
         return packet_impacts.traffic_lost(topology, self.network, self.kind, self.percent)
 
     def _packet_filter(self, topology: Topology) -> Packets:
@@ -183,11 +202,9 @@ class PacketKindDrop(PacketDrop):
             return replace(PACKET_FILTERS[self.kind], ports=((stack.packets_port, stack.packets_port),))
         return PACKET_FILTERS[self.kind]
 
-    def inject(self, cluster: ClusterHandle) -> None:
-        reason = missing_capabilities_reason(cluster.topology, [f"packets {self.kind}"])
-        if reason:
-            raise FaultError(reason)
-        super().inject(cluster)
+    def effect(self, cluster: ClusterHandle) -> Effect:
+        packets = self._packet_filter(cluster.topology)
+        return cluster.backend.packet_filter.packets(self._table, self.network, packets, self.percent)
 
 
 @fault

@@ -41,8 +41,11 @@ def moved_only_for_cause(history: History) -> CheckResult:
     """
     tally, topology, explanations = Tally("moved only for cause"), history.topology, []
     for name, service in topology.services.items():
-        instances = [instance_interruptions(history, name, node) for node in topology.service_nodes]
-        for sequence in instances if service.active == "all" else [interruptions(history, name)]:
+        if service.active == "all":
+            sequences = [instance_interruptions(history, name, node) for node in topology.service_nodes]
+        else:
+            sequences = [interruptions(history, name)]
+        for sequence in sequences:
             account = _Account(history, tally)
             explanations += [account.judge(interruption) for interruption in sequence]
     if not any(ownership_keys(topology, name) for name in topology.services):

@@ -64,15 +64,13 @@ class PacemakerSettings(StackModel):
     """The ``stack`` section for Pacemaker and Corosync, and the values that derive from it."""
 
     is_default: ClassVar[bool] = True
-    #: "fencing switch" and "service switch": fencing, or a service, can be turned off and on. "configuration": cluster
-    #: properties can be set.
+    #: "service switch": a service can be turned off and on. "configuration": cluster properties can be set.
     abilities: ClassVar[frozenset[str]] = frozenset(
         {
             "ban",
             "configuration",
             "fail counts",
             "fencing by hand",
-            "fencing switch",
             "maintenance",
             "move",
             "node maintenance",

@@ -100,6 +100,6 @@ def fencing_delays_s(
     delays_s = dict.fromkeys(nodes, 0.0)
     for device in devices:
         for host, delay in configured_delays(device):
-            for node in delays_s.keys() & {node_of(host)} if host else delays_s:
+            for node in (node for node in delays_s if not host or node == node_of(host)):
                 delays_s[node] = max(delays_s[node], parse_seconds(delay) or 0.0)
     return delays_s

@@ -26,10 +26,11 @@ def untracked_proxy_binds(config: SourceConfig) -> dict[str, str]:
         for source, number, line in numbered_lines(config.service_files)
         if "haproxy" in source.name and (match := re.match(r"\s*bind\s+([\d.*]*):\d", line))
     }
-    has_checks = any(True for file in config.keepalived for _ in file.root.all("vrrp_script", "vrrp_track_process"))
+    if any(True for file in config.keepalived for _ in file.root.all("vrrp_script", "vrrp_track_process")):
+        return {}
     return {
         address: location
-        for peers in ({} if has_checks else instances(config)).values()
+        for peers in instances(config).values()
         for instance in peers
         if not _tracked(instance.block, *_TRACK_KEYWORDS)
         for address in (entry.name.partition("/")[0] for entry in instance.block.inside("virtual_ipaddress"))
