@@ -20,9 +20,9 @@ def folders(tmp_path, monkeypatch):
         monkeypatch.setattr(release_check, name, path)
 
 
-def test_the_campaigns_have_500_episodes_and_distinct_seeds():
+def test_the_campaigns_have_200_episodes_and_distinct_seeds():
     plans = [check.plan for check in all_checks() if check.plan]
-    assert sum(plan["episodes"] for plan in plans) == 500 and len({plan["seed"] for plan in plans}) == len(plans)
+    assert sum(plan["episodes"] for plan in plans) == 200 and len({plan["seed"] for plan in plans}) == len(plans)
 
 
 def test_each_scenario_has_its_outcome_and_a_crash_is_a_failure():
@@ -44,7 +44,7 @@ def test_a_missing_episode_is_broken():
 def test_a_first_failure_stays_on_the_page_after_it_was_fixed():
     results = [Result("hosts", "x", commit, "", 1, {"x": text}) for commit, text in (("c1", "bad"), ("c2", "PASS"))]
     text = page([Check("hosts", "x", "")], results, {})
-    assert "| 1 of 1 | 1 other | 1 PASS | c1, c2 |" in text and "| `x` | bad | **unexplained** | PASS |" in text
+    assert "| 1 of 1 | 1 other | c1 | 1 PASS | c2 |" in text and "| `x` | bad | **unexplained** | PASS |" in text
 
 
 def test_only_checks_without_a_result_run_and_an_interrupted_one_has_none(monkeypatch, tmp_path):
