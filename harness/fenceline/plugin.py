@@ -244,7 +244,9 @@ def pytest_sessionstart(session: pytest.Session) -> None:
 
 
 def pytest_report_header(config: pytest.Config) -> str:
-    return f"fenceline: driver {option(config, 'driver')}, seed {option(config, 'seed')}"
+    driver = option(config, "driver")
+    clocks = " (times in [ ] are the host's, all others the simulation's)" if driver == "virtual" else ""
+    return f"fenceline: driver {driver}, seed {option(config, 'seed')}{clocks}"
 
 
 def pytest_collect_file(file_path: Path, parent: pytest.Collector) -> FeatureFile | None:

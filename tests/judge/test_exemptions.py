@@ -77,7 +77,7 @@ def test_the_verdict_and_the_reports_list_the_exemption_with_its_seconds():
         "web",
         188,
     )
-    assert f'exempt from "{LIVENESS}" for 188.000 s: web, no quorum' in exemptions_text(judgement)
+    assert f'"{LIVENESS}" was not required of web for 188.00 s. A service may be down' in exemptions_text(judgement)
     assert "<td>no quorum</td>" in results_html(judgement)
 
 

@@ -10,7 +10,7 @@ import pytest
 from fenceline.diagnosis.result_text import headline
 from fenceline.model.verdict import CheckResult, Incident, Judgement, Outage, Phase, Verdict
 from fenceline.report.pages import phases_html, results_html
-from fenceline.report.tables import closing_text, downtime_text, phases_gap, results_table_text, shown_seconds
+from fenceline.report.tables import downtime_text, phases_gap, redundancy_text, results_table_text, shown_seconds
 from tests.report import sample
 
 NASTY = "<script>alert(1)</script> & \x1b[2J\nnext"
@@ -157,27 +157,23 @@ def test_outages_during_healing_are_marked():
     ("figures", "text"),
     [
         ({}, ""),
-        ({"settled_s": 0.04}, "settled within 0.0 s after the last step"),
-        (
-            {"settled_s": 1.2, "whole_again_s": 9.8, "redundancy": None},
-            "settled within 1.2 s after the last step, recovered 9.8 s after the faults were healed",
-        ),
+        ({"redundancy": None}, ""),
         (
             {"redundancy": {"seconds": 31.2, "plus_minus": 0.04, "restored_s": 40.0, "after_heal_s": 9.8}},
-            "redundancy was restored after 31.2 s ± 0.0 s, 9.8 s after the last fault was healed",
+            "the cluster lacked redundancy for 31.2 s ± 0.0 s, of which 9.8 s followed the last healing",
         ),
         (
             {"redundancy": {"seconds": 31.2, "plus_minus": 0.04, "restored_s": 40.0, "after_heal_s": None}},
-            "redundancy was restored after 31.2 s ± 0.0 s",
+            "the cluster lacked redundancy for 31.2 s ± 0.0 s",
         ),
         (
             {"redundancy": {"seconds": 31.2, "plus_minus": 0.04, "restored_s": None, "after_heal_s": None}},
-            "redundancy was not seen to return by itself: no full standby for at least 31.2 s",
+            "the cluster lacked redundancy for at least 31.2 s, and was not seen to regain it",
         ),
     ],
 )
-def test_the_end_of_the_scenario_is_described(figures, text):
-    assert closing_text(Judgement(Verdict.PASS, (), (), figures)) == text
+def test_the_time_without_redundancy_is_described(figures, text):
+    assert redundancy_text(Judgement(Verdict.PASS, (), (), figures)) == text
 
 
 def test_routed_outages_are_listed_with_the_others():
@@ -217,10 +213,6 @@ def test_reads_writes_and_degraded_periods_are_detail_of_the_one_figure():
         assert "db was down for 19.00 s" in text and "reads 0.00 s, writes 19.00 s" in text
         assert "90 % of the requests failed for 10.00 s" in text
     assert downtime_text(judgement).endswith("db: data loss 3 writes in 0.50 s")
-
-
-def test_a_run_whose_service_is_down_has_not_settled():
-    assert not closing_text(Judgement(Verdict.FAIL, (), (Incident("web", 0, None, 2.0, 0.1),), {"settled_s": 0.0}))
 
 
 def test_a_run_that_ended_at_an_unconfirmed_fault_does_not_deny_an_outage():

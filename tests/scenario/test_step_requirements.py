@@ -60,7 +60,7 @@ def test_supported_steps_are_accepted(problems):
         ("web-nfs-heartbeat", "the totem packets on the heartbeat network are dropped", BACK, "packets totem"),
         ("web-nfs-heartbeat", "the cluster is put into maintenance mode", BACK, "maintenance"),
         ("lvs-keepalived", "the cluster is put into maintenance mode", BACK, "maintenance"),
-        ("lvs-keepalived", "fencing is switched off in the cluster's configuration", BACK, "fencing"),
+        ("lvs-keepalived", "fencing is switched off in the cluster's configuration", BACK, "configuration"),
         (
             "web-nfs-heartbeat",
             "50 ms after fencing starts: the cluster is put into maintenance mode",
@@ -205,9 +205,9 @@ def test_an_invalid_topology_is_reported_too(problems):
 
 
 def test_packets_are_those_that_are_sent():
-    assert packet_kinds(load_topology("web-nfs-heartbeat")) == {"arp", "http", "heartbeat", "nfs"}
-    assert packet_kinds(load_topology("web-iscsi")) == {"arp", "http", "totem", "iscsi", "ipmi"}
-    assert packet_kinds(load_topology("lvs-keepalived")) == {"arp", "http", "vrrp"}
+    assert packet_kinds(load_topology("web-nfs-heartbeat")) == {"all", "arp", "http", "heartbeat", "nfs"}
+    assert packet_kinds(load_topology("web-iscsi")) == {"all", "arp", "http", "totem", "iscsi", "ipmi"}
+    assert packet_kinds(load_topology("lvs-keepalived")) == {"all", "arp", "http", "vrrp"}
 
 
 FARM = """  Scenario Outline: s

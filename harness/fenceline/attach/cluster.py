@@ -185,7 +185,7 @@ class AttachedCluster(Cluster):
         self._starter.request(name for name in self.nodes if self.is_running(name))
         problems, now_s = self._rejoin() or super().problems(), self.clock.now()
         if problems and now_s > self._next_report_s:
-            self.progress(one_line(f"waiting: {'; '.join(problems)}"))
+            self.progress(one_line(f"waiting until the cluster is healthy: {'; '.join(problems)}"))
             self._next_report_s = now_s + _REPORT_INTERVAL_S
         return problems
 

@@ -157,7 +157,7 @@ class Waits:
                 return deadline.elapsed_s
             if problems[0] != last_shown_problem:
                 last_shown_problem = problems[0]
-                cluster.progress(f"waiting: {last_shown_problem}")
+                cluster.progress(f"waiting until the cluster is healthy: {last_shown_problem}")
             if is_cleanup_allowed and all(isinstance(problem, FailedAction) for problem in problems):
                 is_cleanup_allowed = not try_cleanup(cluster)
                 if not is_cleanup_allowed:

@@ -77,5 +77,5 @@ def poll_until(
         if condition():
             return deadline.elapsed_s
         if deadline.has_passed:
-            raise error(f"waited {within:g} s for {what}", deadline.elapsed_s)
+            raise error(f"waited {round(within, 1):g} s for {what}", deadline.elapsed_s)
         pause(clock, max(interval_s, min(backoff * deadline.elapsed_s, deadline.remaining_s)))

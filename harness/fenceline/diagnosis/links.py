@@ -23,8 +23,8 @@ from fenceline.model.event import (
     DrbdHandler,
     DrbdRole,
     Event,
+    PoweredOff,
     PoweredOn,
-    ScsiKey,
     View,
     is_baseline,
     is_fencing,
@@ -197,9 +197,7 @@ def _operations(run: RunRecord, span: Span, decisions: list[Decision]) -> Iterat
 def _fencings(run: RunRecord, span: Span, decisions: list[Decision], events: list[Event]) -> Iterator[Link]:
     fenced = [event for event in events if is_fencing(event)]
     for event in fenced:
-        how = (
-            "lost its SCSI reservation key" if isinstance(event, ScsiKey) else filled("was powered off ({why})", event)
-        )
+        how = event.description if isinstance(event, PoweredOff) else "lost its SCSI reservation key"
         yield Link(event.t_ns, ACTION, f"{event.node} {how}", weight=Weight.ESSENTIAL)
     for event in (event for event in events if isinstance(event, DeviceReply) and not event.ok):
         yield Link(event.t_ns, ACTION, filled("The fence device of {node} failed at `{action}`: {error}", event))

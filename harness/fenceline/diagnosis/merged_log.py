@@ -16,6 +16,7 @@ from fenceline.model.event import (
     FaultHealed,
     Listen,
     Mount,
+    PoweredOff,
     Step,
     View,
     is_baseline,
@@ -25,8 +26,7 @@ from fenceline.model.event import (
 HARNESS = "fenceline"
 #: {event kind: (level, text)}. The text is formatted with the event's data.
 _TEXTS = {
-    "power.on": ("notice", "power on"),
-    "power.off": ("warning", "power off ({why})"),
+    "power.on": ("notice", "was switched on"),
     "boot.skipped": ("notice", "{seconds:.0f} s of the boot were skipped"),
     "power.paused": ("warning", "paused"),
     "power.resumed": ("notice", "resumed"),
@@ -97,6 +97,8 @@ def _describe(event: Event) -> tuple[str, str] | None:
     if event.kind in _TEXTS:
         return _TEXTS[event.kind][0], filled(_TEXTS[event.kind][1], event)
     match event:
+        case PoweredOff():
+            return "warning", event.description
         case Mount(mountpoint=path):
             return "notice", f"mounted {path}" if event.mounted else f"does not have {path} mounted"
         case Address():

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
 from typing import Any
 
 from fenceline.core.clock import SECOND
@@ -14,7 +13,7 @@ from fenceline.judge.timeline.records import lost_records, recovery_point, write
 from fenceline.judge.timeline.redundancy import redundancy
 from fenceline.judge.timeline.registers import databases
 from fenceline.judge.timeline.requests import is_lost, requests_of
-from fenceline.model.event import BystanderOff, Ready, Recovery, Settled
+from fenceline.model.event import BystanderOff, Ready
 from fenceline.model.probes import describe_probe
 from fenceline.model.verdict import time_scale_text
 
@@ -56,8 +55,6 @@ def run_figures(history: History) -> dict[str, Any]:
         "requests": len(requests),
         "requests_failed": sum(not request.ok for request in requests),
         "requests_slow": sum(request.ok and is_lost(request) for request in requests),
-        "settled_s": _last_seconds([wait for wait in history.of(Settled) if wait.after != "healing"]),
-        "whole_again_s": _last_seconds(history.of(Recovery)),
         "redundancy": redundancy(history),
         "routed_outages": [
             {
@@ -96,9 +93,3 @@ def conditions(history: History) -> tuple[str, ...]:
     probes = (f"probe of {name}: {describe_probe(topology, name) or 'none'}" for name in topology.services)
     differences = [DIFFERENCES] if topology.has_virtual_hardware else []
     return hardware, *clocks[:1], *probes, *differences
-
-
-def _last_seconds(waits: Sequence[Settled] | Sequence[Recovery]) -> float | None:
-    if not waits or (isinstance(waits[-1], Recovery) and (waits[-1].problems or waits[-1].skipped)):
-        return None
-    return waits[-1].seconds

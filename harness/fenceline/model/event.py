@@ -229,7 +229,23 @@ class PoweredOff(Power):
 
     why: str = ""
 
+    @property
+    def description(self) -> str:
+        """What happened to the machine, to follow its name: "was switched off by its fence device"."""
+        return _STOP_DESCRIPTIONS.get(self.why, "is off")
 
+
+_STOP_DESCRIPTIONS = {
+    "power_off": "lost its power",
+    "reset": "was reset",
+    "crash": "crashed",
+    "panic": "had a kernel panic",
+    "fence": "was switched off by its fence device",
+    "watchdog": "was reset by its watchdog",
+    "sysrq": "reset itself with SysRq",
+    "reboot": "rebooted",
+    "poweroff": "shut down",
+}
 #: The values of ``PoweredOff.why`` after a fault that stops a machine.
 FAULT_STOPS = ("power_off", "reset", "panic", "poweroff")
 

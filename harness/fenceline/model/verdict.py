@@ -248,13 +248,13 @@ class Judgement:
         violated = [result.check for result in self.results if result.is_expected_violation]
         unobservable = sum(result.is_unobservable for result in self.results)
         skipped = sum(result.verdict is Verdict.NOT_APPLICABLE for result in self.results) - unobservable
-        exemptions = ", ".join(dict.fromkeys(use.name for _, use in self.exemptions))
+        relaxed = ", ".join(dict.fromkeys(f'"{check}"' for check, _ in self.exemptions))
         return (
             (self.caveat and f"{self.caveat}; ")
             + (f"violated as the scenario expected: {', '.join(violated)}; " if violated else "")
             + f"all {'other ' if violated else ''}applicable invariants hold"
             + (f" ({skipped} of {len(self.results)} checks do not apply)" if skipped else "")
             + (f"; {unobservable} invariants are not observable on an attached cluster" if unobservable else "")
-            + (f"; exemptions used: {exemptions}" if exemptions else "")
+            + (f"; not required for a part of the run: {relaxed}" if relaxed else "")
             + (f". Not tested: {'; '.join(self.not_tested)}" if self.not_tested else "")
         )

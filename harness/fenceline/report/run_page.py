@@ -23,7 +23,7 @@ from fenceline.report.explanation.account import explain
 from fenceline.report.explanation.commands import next_commands
 from fenceline.report.explanation.terminal import opening_of
 from fenceline.report.pages import render, template_file
-from fenceline.report.tables import closing_text, data_loss_texts
+from fenceline.report.tables import data_loss_texts, redundancy_text
 from fenceline.report.timeline import timeline_svg, write_timeline
 from fenceline.report.viewer.trace import TRACE_FILE, trace_of
 from fenceline.report.viewer.tracks import Track, legend_of, proofs_of, step_bars, tracks_of
@@ -82,7 +82,7 @@ def _summary(run: RunRecord) -> list[str]:
     parts = [
         reason if judgement.verdict is Verdict.PASS else judgement.caveat,
         *data_loss_texts(judgement),
-        *closing_text(judgement).splitlines(),
+        redundancy_text(judgement),
     ]
     return list(filter(None, parts))
 

@@ -15,6 +15,7 @@ from fenceline.diagnosis.result_text import (
     outage_text,
     violations,
 )
+from fenceline.judge.exemptions.registry import EXEMPTIONS
 from fenceline.model.verdict import (
     ExemptionUse,
     Incident,
@@ -128,28 +129,13 @@ def exemption_rows(judgement: Judgement) -> list[tuple[str, str, str, str, str]]
 
 
 def exemptions_text(judgement: Judgement) -> str:
-    """Return one line for each exemption that a check used."""
-    return "\n".join(
-        unwrapped(f'exempt from "{check}" for {seconds} s: {scope}, {name}' + (f": {detail}" if detail else ""))
-        for name, check, scope, seconds, detail in exemption_rows(judgement)
-    )
-
-
-def closing_text(judgement: Judgement) -> str:
-    """Describe when redundancy was restored, and how long settling and recovery took. Return "" if that is unknown.
-
-    Settling is the wait after the scenario's last step, until no check needs further evidence.
-    """
-    figures = judgement.figures
-    lines = [_redundancy_text(figures.get("redundancy"))]
-    is_down = any(incident.end_ns is None for incident in judgement.failovers)  # "settled" would read as "recovered"
-    if figures.get("settled_s") is not None and not is_down:
-        recovered_s = figures.get("whole_again_s")
-        lines.append(
-            f"settled within {figures['settled_s']:.1f} s after the last step"
-            + (f", recovered {recovered_s:.1f} s after the faults were healed" if recovered_s is not None else "")
-        )
-    return "\n".join(filter(None, lines))
+    """Return one line for each exemption that a check used: what was not required, and why."""
+    lines = []
+    for name, check, scope, seconds, detail in exemption_rows(judgement):
+        why = EXEMPTIONS[name].reason.partition(". ")[0].rstrip(".") if name in EXEMPTIONS else name
+        length = f" for {float(seconds):.2f} s" if float(seconds) >= 0.005 else ""
+        lines.append(f'"{check}" was not required of {scope}{length}. {why}' + (f" ({detail})." if detail else "."))
+    return "\n".join(map(unwrapped, lines))
 
 
 def conditions_text(judgement: Judgement) -> str:
@@ -157,16 +143,18 @@ def conditions_text(judgement: Judgement) -> str:
     return unwrapped("; ".join(judgement.conditions))
 
 
-def _redundancy_text(redundancy: dict | None) -> str:
+def redundancy_text(judgement: Judgement) -> str:
+    """Say for how long the cluster could not have survived another failure. Return "" if it always could."""
+    redundancy = judgement.figures.get("redundancy")
     if not redundancy:
         return ""
     if redundancy["restored_s"] is None:
         return (
-            f"redundancy was not seen to return by itself: no full standby for at least {redundancy['seconds']:.1f} s"
+            f"the cluster lacked redundancy for at least {redundancy['seconds']:.1f} s, and was not seen to regain it"
         )
     after_heal_s = redundancy.get("after_heal_s")
-    return f"redundancy was restored after {redundancy['seconds']:.1f} s ± {redundancy['plus_minus']:.1f} s" + (
-        f", {after_heal_s:.1f} s after the last fault was healed" if after_heal_s is not None else ""
+    return f"the cluster lacked redundancy for {redundancy['seconds']:.1f} s ± {redundancy['plus_minus']:.1f} s" + (
+        f", of which {after_heal_s:.1f} s followed the last healing" if after_heal_s is not None else ""
     )
 
 

@@ -227,8 +227,7 @@ class ScenarioContext:
         if error is None or is_failed_check(error) or isinstance(error, UNDECIDED_ERRORS):
             # only the cluster's state shows which member holds a remote connection
             look = self.record_state if cluster.topology.nodes_with("remote") else None
-            seconds = settle(self.run.log, cluster.topology, cluster.progress, look=look)
-            self.run.note(settled_s=round(seconds, 3))
+            settle(self.run.log, cluster.topology, cluster.progress, look=look)
         self.run.collect_final_evidence(cluster)
         skip_reason = (
             "the scenario ended early"

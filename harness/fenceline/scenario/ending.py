@@ -133,10 +133,9 @@ def settle(
                 break
             extensions_left -= 1
             continue
-        for item in pending:
-            if item.description not in waited_for:
-                waited_for.append(item.description)
-                progress(f"waiting for the run to settle: {item.description}")
+        if new := list(dict.fromkeys(item.description for item in pending if item.description not in waited_for)):
+            waited_for += new
+            progress(f"before judging, waiting for {new[0]}" + (f", and {len(new) - 1} more" if new[1:] else ""))
         now = log.clock.now()
         _wait_for_change(
             log,

@@ -83,10 +83,10 @@ def report_result(item: pytest.Item, context: ScenarioContext, judgement: Judgem
     from fenceline.report.allure_bridge import attach_run
     from fenceline.report.explanation.terminal import failure_text
     from fenceline.report.run_page import write_run_files
-    from fenceline.report.tables import closing_text, conditions_text, downtime_text, exemptions_text, unwrapped
+    from fenceline.report.tables import conditions_text, downtime_text, exemptions_text, redundancy_text, unwrapped
 
     folder, progress = context.run.folder, context.pool.progress
-    texts = () if failed else (downtime_text, exemptions_text, closing_text, conditions_text)
+    texts = () if failed else (downtime_text, exemptions_text, redundancy_text, conditions_text)
     details = [text(judgement) for text in texts]
     reason = "" if failed else f": {judgement.reason}"  # pytest's report of the failure has it
     lines = [unwrapped(f"verdict {judgement.verdict}{reason}"), *details, f"run folder: {folder}"]

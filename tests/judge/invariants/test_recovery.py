@@ -33,7 +33,7 @@ def closed(log: Log | None = None, problems: list[str] | None = None, **data) ->
 
 def test_a_recovered_cluster_passes():
     result = closed().check("recovery")
-    assert (result.verdict, result.reason) == (PASS, "the cluster recovered 1.0 s after the faults were healed")
+    assert (result.verdict, result.reason) == (PASS, "the cluster recovered in time after the faults were healed")
 
 
 def test_remaining_problems_are_a_violation_and_are_named():
@@ -130,20 +130,6 @@ def test_an_outage_during_healing_has_a_budget_but_is_not_a_failover():
     assert outage.seconds == pytest.approx(2, abs=0.1)
     late = judge(log(40).events, topology())
     assert {result.check: result.verdict for result in late.results}["failover budget"] is FAIL
-
-
-def test_the_figures_include_the_recovery_time():
-    figures = judge(
-        closed(
-            green()
-            .add(20.9, "scenario", None, "settled", seconds=0.7, waited_for=[])
-            .add(23, "scenario", None, "settled", seconds=5.0, waited_for=[], after="healing")
-        ).events,
-        topology(),
-    ).figures
-    assert (figures["settled_s"], figures["whole_again_s"]) == (0.7, 1.0)
-    assert judge(green().events, topology()).figures["settled_s"] is None
-    assert judge(closed(problems=["x"]).events, topology()).figures["whole_again_s"] is None
 
 
 # --- until redundancy is back ---------------------------------------------------------------------------------------

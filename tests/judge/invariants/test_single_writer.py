@@ -229,7 +229,7 @@ def test_a_node_that_was_switched_off_and_has_a_new_key_has_no_old_mount():
 def test_a_level_of_two_devices_is_one_fencing():
     log = fenced_from_the_disk().bmc(7.5, A, "off").off(7.6, A).end(25)
     assert log.check("one fault, one fencing").verdict is Verdict.PASS
-    assert log.check("one fault, one fencing").reason.startswith("1 fencings")
+    assert log.check("one fault, one fencing").reason.endswith("(fencings: 1)")
 
 
 def test_an_unexplained_key_removal_is_a_fencing_without_a_cause():

@@ -51,7 +51,7 @@ def moved_only_for_cause(history: History) -> CheckResult:
     if not any(ownership_keys(topology, name) for name in topology.services):
         return tally.result("", otherwise="no service has a resource that can be observed")
     titles = ", ".join(dict.fromkeys(filter(None, explanations)))
-    reason = f"{len(explanations)} interruptions, each with a cause of its own" + (titles and f" ({titles})")
+    reason = f"every interruption had a cause of its own ({len(explanations)} in all)" + (titles and f": {titles}")
     return tally.result(reason if explanations else "nothing was interrupted")
 
 

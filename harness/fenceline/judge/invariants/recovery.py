@@ -68,13 +68,13 @@ def cluster_recovers(history: History) -> CheckResult:
         reason = f"the faults were healed from {history.at(healing.t_ns)} on; the log does not say whether the cluster"
         tally.add(Verdict.UNKNOWN, healing.t_ns, f"{reason} recovered", healing)
         return tally.result("")
-    took = f"{check.seconds:.1f} s after the faults were healed"
     if not check.problems:
         _judge_recovered(history, tally, check)
     elif not unhealed:  # problems prove nothing while an unhealed fault may cause them
         tally.fail(
             check.t_ns,
-            f"not recovered {took}, {check.within:g} s are allowed: {'; '.join(check.problems)}",
+            f"not recovered {check.seconds:.1f} s after the faults were healed, {check.within:g} s are allowed: "
+            + "; ".join(check.problems),
             check,
             kind=_kind_of_failure(history, Span(healing.t_ns, check.t_ns)),
         )
@@ -89,7 +89,7 @@ def cluster_recovers(history: History) -> CheckResult:
     notes += [f"as at the start, {', '.join(state.conditions)}" for state in history.of(InitialState)]
     if pinned := sorted({service for health in history.of(HealthCheck) for service in health.pinned}):
         notes.append(f"even at the start, the stack did not show that {', '.join(pinned)} could fail over")
-    return tally.result("; ".join([f"the cluster recovered {took}", *notes]))
+    return tally.result("; ".join(["the cluster recovered in time after the faults were healed", *notes]))
 
 
 def _judge_manual_steps(history: History, tally: Tally, healing_ns: int) -> None:

@@ -52,7 +52,7 @@ def one_fault_one_fencing(history: History) -> CheckResult:
                     kind="shut-down-again",
                     nodes=(node,),
                 )
-    reason = f"{len(judged)} fencings, none of them a second one for the same fault" if judged else ""
+    reason = f"no node was fenced twice for the same fault (fencings: {len(judged)})" if judged else ""
     return tally.result(reason, otherwise="no running node was fenced after a fault")
 
 

@@ -35,7 +35,7 @@ def start_order(history: History) -> CheckResult:
                 continue
             for started in history.held(key):
                 _judge_order(history, tally, name, started, history.held(earlier_key, started.node))
-    reason = f"{count} resource starts, each in the order of its group" if count else ""
+    reason = f"every resource started in the order of its group (starts: {count})" if count else ""
     return tally.result(reason, otherwise="no group that the cluster starts in order")
 
 

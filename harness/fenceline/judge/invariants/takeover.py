@@ -54,7 +54,10 @@ def standby_takes_over(history: History) -> CheckResult:
         was_unavailable = not was_off and _was_unavailable(history, interruption, reaction_ns)
         if was_off or ((was_unavailable or was_paused) and interruption.span.length_ns > reaction_ns):
             _judge_wait(history, tally, interruption, was_unavailable)
-    return tally.result(f"{takeovers} takeovers" if takeovers else "", otherwise="nothing had to be taken over")
+    return tally.result(
+        f"a standby took over each time that it had to ({takeovers} in all)" if takeovers else "",
+        otherwise="nothing had to be taken over",
+    )
 
 
 def _judge_wait(history: History, tally: Tally, interruption: Interruption, was_unavailable: bool) -> None:

@@ -46,7 +46,7 @@ def explain(run: RunRecord) -> Account:
     links = [link for record in failure.faults for link in _fault_links(record, span)]
     links += _shortened(run, links_during(run, span), failure.start_ns)
     links += [
-        Link(line.t_ns, LOG, f"New in the log of {line.node}", f"{line.node} {line.source}: {line.line}")
+        Link(line.t_ns, LOG, f"{line.node} logged this for the first time", f"{line.node} {line.source}: {line.line}")
         for line in failure.new_lines.ranked(span, terms=failure.service_terms)[:MAX_LOG_LINES]
         if violated
     ]
@@ -60,8 +60,11 @@ def _time(link: Link) -> tuple[int, int]:
 
 
 def _fault_links(record: FaultRecord, span: Span) -> list[Link]:
-    verb = "A manual action" if record.begin.is_manual or record.begin.fault == COMMAND else "Fenceline injected"
-    links = [Link(record.begin.t_ns, FAULT, f"{verb}: {fault_text(record.begin)}")]
+    begin = record.begin
+    if begin.fault == COMMAND and "command" in begin.params:
+        return [Link(begin.t_ns, FAULT, f"Run on {begin.params.get('node')}: {begin.params['command']}")]
+    verb = "A manual action" if begin.is_manual else "Fenceline injected"
+    links = [Link(begin.t_ns, FAULT, f"{verb}: {fault_text(begin)}")]
     if record.healed_ns is not None and record.healed_ns in span:
         links.append(Link(record.healed_ns, FAULT, f"Ended: {record.title}"))
     return links
@@ -73,7 +76,7 @@ def _shortened(run: RunRecord, links: list[Link], at_ns: int) -> list[Link]:
     for link in sorted(links, key=_time):
         repeats[link.text].append(link)
     firsts = [
-        replace(first, text=f"{first.text} ({len(others) + 1} times until {run.seconds(others[-1].t_ns):.1f} s)")
+        replace(first, text=f"{first.text} ({len(others) + 1} times, last at {run.seconds(others[-1].t_ns):.1f} s)")
         if others
         else first
         for first, *others in repeats.values()
