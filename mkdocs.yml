@@ -24,20 +24,17 @@ nav:
       - how-to/cloud-image.md
       - how-to/attach.md
       - how-to/adopt.md
-      - how-to/lint.md
       - how-to/own-application.md
   - Write tests:
       - how-to/python.md
+      - how-to/extend.md
+  - Check your objectives:
       - how-to/downtime.md
       - how-to/rto.md
-      - how-to/postgresql-replication.md
-      - how-to/postgresql-nfs.md
-      - how-to/extend.md
+      - how-to/databases.md
   - Understand a failure:
       - how-to/examine-a-run.md
-      - how-to/troubleshooting.md
       - how-to/replay.md
-      - how-to/other-tools.md
       - how-to/maintainers.md
   - Run it every day:
       - how-to/ci.md
@@ -65,16 +62,13 @@ nav:
       - reference/stability.md
       - reference/platforms.md
       - reference/release-check.md
-      - reference/downloads.md
       - reference/driver-parity.md
       - reference/benchmarks.md
       - reference/defects.md
       - reference/recall.md
       - "Report: a node joins": reference/upstream/joining.md
       - "Report: the clock is set back": reference/upstream/clock.md
-      - reference/field-reports.md
       - reference/seeded-defects.md
-      - reference/cts-lab.md
       - reference/glossary.md
   - Explanation:
       - explanation/judging.md
