@@ -225,10 +225,10 @@ def page(checks: list[Check], results: list[Result], explanations: dict[str, str
     for part, title in PARTS.items():
         keys = [(check.part, check.name) for check in checks if check.part == part]
         done = [key for key in keys if key in latest]
-        cells = [title, f"{len(done)} of {len(keys)}"]
+        row = [title, f"{len(done)} of {len(keys)}"]
         for table in (first, latest):
-            cells += _counts(table[key] for key in done), ", ".join(dict.fromkeys(table[key].commit for key in done))
-        lines.append(f"| {' | '.join(cells)} |")
+            row += _counts(table[key] for key in done), ", ".join(dict.fromkeys(table[key].commit for key in done))
+        lines.append(f"| {' | '.join(row)} |")
     lines.append("\n## Platforms\n\n| Check | Result | Commit |\n|---|---|---|")
     for check in (check for check in checks if check.part in ("drivers", "hosts")):
         result = latest.get((check.part, check.name))

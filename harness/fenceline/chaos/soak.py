@@ -9,8 +9,8 @@ from __future__ import annotations
 from collections.abc import Sequence
 from dataclasses import dataclass, field
 from pathlib import Path
-from typing import Any
 
+from fenceline.cluster.cluster import Cluster
 from fenceline.core.errors import FencelineError, UnreadableOutput
 from fenceline.core.paths import replace_file
 from fenceline.report.stats import Duration
@@ -55,7 +55,7 @@ class Soak:
         self.elapsed_s = now_s - self._start_s
         return self.elapsed_s / 3600
 
-    def sample(self, cluster: Any, hours: float, failovers: Sequence[Duration]) -> list[str]:
+    def sample(self, cluster: Cluster, hours: float, failovers: Sequence[Duration]) -> list[str]:
         """Sample ``cluster`` at the time ``hours``, and add the failover times of its last episode.
 
         Returns:
@@ -111,7 +111,7 @@ def _trend_text(samples: Sequence[Sample], series_count: int) -> str:
     )
 
 
-def sample_node(cluster: Any, node: str) -> tuple[str, int, int, int]:
+def sample_node(cluster: Cluster, node: str) -> tuple[str, int, int, int]:
     """Return a node's boot id, the memory (KiB) and open files of its cluster software, and its log size in bytes.
 
     Raises:

@@ -8,8 +8,8 @@ from __future__ import annotations
 
 import itertools
 import threading
-from typing import Any
 
+from fenceline.cluster.cluster import Cluster
 from fenceline.model.common_impacts import machine_lost
 from fenceline.model.event import (
     AgentStart,
@@ -30,7 +30,7 @@ class ManualRebootWatcher:
     If no fault is active, that is logged as the fault "by-hand". It is healed when the node's guest agent restarts.
     """
 
-    def __init__(self, cluster: Any, log: EventLog) -> None:
+    def __init__(self, cluster: Cluster, log: EventLog) -> None:
         self._cluster, self._log = cluster, log
         self._numbers = itertools.count(1)
         self._lock = threading.Lock()

@@ -8,8 +8,8 @@ from __future__ import annotations
 
 import re
 import threading
-from typing import Any
 
+from fenceline.cluster.cluster import Cluster
 from fenceline.core.errors import ClusterError
 from fenceline.model.common_impacts import changed_by_hand
 from fenceline.model.event import FaultBegin, FaultConfirmed, FaultHealed, FaultInjected
@@ -21,7 +21,7 @@ _NAME = re.compile(r"\S(.{0,78}\S)?")
 class Notes:
     """The marked periods in the ``log`` of ``cluster``."""
 
-    def __init__(self, cluster: Any, log: EventLog) -> None:
+    def __init__(self, cluster: Cluster, log: EventLog) -> None:
         self._cluster, self._log = cluster, log
         self._lock = threading.Lock()
         self._count = 0

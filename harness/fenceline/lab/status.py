@@ -6,6 +6,7 @@ import contextlib
 from dataclasses import asdict
 from typing import Any
 
+from fenceline.cluster.cluster import Cluster
 from fenceline.core.errors import FencelineError
 from fenceline.fencing.bmc import bmc_settings
 from fenceline.judge import History, all_incidents
@@ -17,7 +18,7 @@ from fenceline.observe.log import EventLog
 from fenceline.stacks.state import ClusterState
 
 
-def cluster_status(cluster: Any, log: EventLog, info: ClusterInfo) -> dict[str, Any]:
+def cluster_status(cluster: Cluster, log: EventLog, info: ClusterInfo) -> dict[str, Any]:
     """Return the current status.
 
     If the cluster software does not answer, its fields are None and ``problem`` says why. ``coordinator`` is
@@ -49,7 +50,7 @@ def cluster_status(cluster: Any, log: EventLog, info: ClusterInfo) -> dict[str, 
     }
 
 
-def _best_known_state(cluster: Any) -> ClusterState:
+def _best_known_state(cluster: Cluster) -> ClusterState:
     """Return the state as a quorate member sees it, if there is one. A node that is booting or cut off knows little."""
     first = cluster.state()
     if first.quorate:
@@ -73,7 +74,7 @@ def _free_addresses(topology: Topology) -> dict[str, dict[str, str]]:
     }
 
 
-def _node_status(cluster: Any, node: str, state: ClusterState | None) -> dict[str, Any]:
+def _node_status(cluster: Cluster, node: str, state: ClusterState | None) -> dict[str, Any]:
     member = next((member for member in state.members if member.name == node), None) if state else None
     flags = ("online", "standby", "pending", "unclean", "maintenance")
     return {
@@ -89,7 +90,7 @@ def _node_status(cluster: Any, node: str, state: ClusterState | None) -> dict[st
     }
 
 
-def _service_status(cluster: Any, service: str, state: ClusterState | None) -> dict[str, Any]:
+def _service_status(cluster: Cluster, service: str, state: ClusterState | None) -> dict[str, Any]:
     settings = cluster.topology.services[service]
     vip = str(settings.vip.address) if settings.vip else None
     owner = state.owner(service) if state else None
