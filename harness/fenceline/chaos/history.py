@@ -104,10 +104,14 @@ class ChaosHistory:
         return Counter({(state, fault, role): count for state, fault, role, count in rows})
 
     def failovers(self, topology: str, before: str) -> list[Duration]:
-        """Return the failover times of the episodes on ``topology`` before the ISO time ``before``."""
+        """Return the failover times of the episodes on ``topology`` before the ISO time ``before``.
+
+        Those of Fenceline 1.0 are not comparable, and are left out (see ``Figures.is_from_1_0``).
+        """
         rows = self._db.execute(
             "SELECT outage.seconds, finished FROM outage JOIN run ON outage.run = run.id WHERE topology = ? AND "
-            "begun < ? AND scenario LIKE 'chaos:%' ORDER BY begun, number",
+            "begun < ? AND scenario LIKE 'chaos:%' AND topology_key NOT IN (SELECT topology_key FROM settings "
+            "WHERE instr(settings, '\"boot_time\"') AND NOT instr(settings, '\"hardware\"')) ORDER BY begun, number",
             (topology, before),
         )
         return [Duration(seconds, bool(finished)) for seconds, finished in rows]

@@ -53,9 +53,19 @@ class Point:
         return run_failover_time(failover_times(self.runs), has_passed=False)
 
     @property
+    def is_from_1_0(self) -> bool:
+        """See ``Figures.is_from_1_0``."""
+        return self.runs[-1].is_from_1_0
+
+    @property
     def budget_s(self) -> float | None:
         """The failover budget, if it was recorded."""
         return min((run.budget for run in self.runs if run.budget), default=None)
+
+
+def comparable_points(points: Sequence[Point]) -> list[Point]:
+    """Return those of ``points`` that are on the same side of the upgrade from Fenceline 1.0 as the last one."""
+    return [point for point in points if point.is_from_1_0 == points[-1].is_from_1_0]
 
 
 def builds_of(runs: Sequence[Figures]) -> dict[str, Build]:

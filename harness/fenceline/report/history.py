@@ -41,6 +41,7 @@ from fenceline.report.stats import Duration, run_failover_time
 NAME = "history.sqlite"
 VIRTUAL = "virtual"  # the driver whose times do not depend on the host
 _MAX_SECONDS = 1e10  # a larger duration comes from a damaged file
+_PLACEHOLDER = re.compile(r"<[^<>]+>")
 _VERSION = 1  # of the schema
 _SCHEMA = """
 CREATE TABLE IF NOT EXISTS run (
@@ -162,6 +163,11 @@ class Figures:
     is_accepted: bool = False
     feature: str = ""
     gate_verdict: str = Verdict.PASS
+
+    @property
+    def is_from_1_0(self) -> bool:
+        """Whether Fenceline 1.0 measured it, with kinder defaults. That recorded no version, and knew no hardware."""
+        return "boot_time" in self.settings and "hardware" not in self.settings
 
     def of_service(self, service: str) -> Figures:
         """Return the figures of ``service`` alone."""
@@ -444,20 +450,34 @@ def _runs(db: sqlite3.Connection) -> list[Figures]:
         "LEFT JOIN accepted USING (name, begun, host) LEFT JOIN build ON build.run = id "
         "LEFT JOIN budget ON budget.run = id ORDER BY begun, folder"
     )
-    named = (sqlite3.Row(cursor, values) for values in cursor)
-    return [_figures(row, incidents[row["id"]], settings.get(row["topology_key"], {}), names) for row in named]
+    named = [sqlite3.Row(cursor, values) for values in cursor]
+    titles = {_test_of(row): row["scenario"] for row in named if not _PLACEHOLDER.search(row["scenario"])}
+    return [_figures(row, incidents[row["id"]], settings.get(row["topology_key"], {}), names, titles) for row in named]
+
+
+def _test_of(row: sqlite3.Row) -> tuple[str, str]:
+    """Return the test id of a run without its file, and its topology."""
+    return row["origin"].partition("::")[2], row["topology"]
 
 
 def _figures(
-    row: sqlite3.Row, incidents: list[IncidentFigures], settings: Mapping[str, str], names: _SoftwareNames
+    row: sqlite3.Row,
+    incidents: list[IncidentFigures],
+    settings: Mapping[str, str],
+    names: _SoftwareNames,
+    titles: Mapping[tuple[str, str], str],
 ) -> Figures:
+    title = row["scenario"]
+    # Version 1.0 left an outline's placeholders in the title. The test id is the same, and joins the two series.
+    if _PLACEHOLDER.search(title) and _feature_of(row["origin"]):
+        title = titles.get(_test_of(row), title)
     versions = json.loads(row["versions"])
     kind, feature = RunKind.SEEDED_DEFECT if row["is_seeded"] else RunKind.SCENARIO, _feature_of(row["origin"])
     is_chaos = row["scenario"].startswith("chaos:") and not feature
     return Figures(
         series=Series(
             row["topology"],
-            _with_examples_row(row["scenario"], row["origin"], row["topology"]),
+            _with_examples_row(title, row["origin"], row["topology"]),
             row["driver"],
             "" if row["driver"] == VIRTUAL else row["host"],  # virtual time is the same on every host
             names.of(versions),

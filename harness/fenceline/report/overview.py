@@ -8,9 +8,11 @@ from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, replace
 from pathlib import Path
 
+from fenceline.core.places import documentation
 from fenceline.core.terminal import printable
 from fenceline.model.verdict import Verdict
-from fenceline.report.builds import Build, Point, builds_of, points_of
+from fenceline.report.builds import Build, Point, builds_of, comparable_points, points_of
+from fenceline.report.changes import topology_changes
 from fenceline.report.history import Figures, RunKind, Series, failover_times
 from fenceline.report.regression import Regression, find_regression, undecided_text
 from fenceline.report.stats import Duration, duration_percentile
@@ -19,6 +21,8 @@ COLUMNS = ("Scenario", "Result", "Downtime", "Budget", "Used", "Change", "p95")
 #: The plots and the p95 cover this many builds of a scenario.
 RECENT_BUILDS = 30
 _MIN_P95_RUNS = 5
+#: The upgrade from Fenceline 1.0 is pointed out in this many builds of a scenario.
+_UPGRADE_BUILDS = 5
 _SMALLEST_SHOWN_S = 0.005
 _NO_VALUE = "-"
 
@@ -57,7 +61,19 @@ class Row:
     def trend_text(self) -> str:
         """Its regression, or that its history is too short to judge a rise. It may be ""."""
         is_checked = self.kind is RunKind.SCENARIO and self.is_current
-        return str(self.regression) if self.regression else undecided_text(self.points) if is_checked else ""
+        if self.regression or not is_checked:
+            return str(self.regression or "")
+        # The upgrade may have made the failover faster, which does not show that the cluster was repaired.
+        earlier = find_regression(self.before_upgrade) if self.before_upgrade else None
+        return f"{undecided_text(self.points)} {f'Under Fenceline 1.0: {earlier}' if earlier else ''}".strip()
+
+    @property
+    def before_upgrade(self) -> list[Point]:
+        """The builds that Fenceline 1.0 ran, if it has been replaced in the last few builds. Otherwise none."""
+        is_recent = any(point.is_from_1_0 for point in self.points[-1 - _UPGRADE_BUILDS :])
+        return (
+            [point for point in self.points if point.is_from_1_0] if is_recent and not self.latest.is_from_1_0 else []
+        )
 
     @property
     def verdict(self) -> Verdict:
@@ -86,9 +102,8 @@ class Row:
 
     @property
     def previous(self) -> Duration | None:
-        """The downtime in the last earlier build that measured one, and was neither BROKEN nor INVALID."""
-        judged = (point for point in self.points[:-1] if point.verdict not in (Verdict.BROKEN, Verdict.INVALID))
-        return next(filter(None, reversed([point.downtime for point in judged])), None)
+        """The downtime in the last earlier build that is comparable. See ``_last_downtime``."""
+        return _last_downtime(comparable_points(self.points)[:-1])
 
     @property
     def change_s(self) -> float | None:
@@ -104,14 +119,16 @@ class Row:
         """The 95th percentile of the runs in ``points`` since the last regression. None if ``points`` has few."""
         starts = [point.build for point in self.points if any(run.is_accepted for run in point.runs)]
         since = max([self.points[0].build, *starts, *([self.regression.since] if self.regression else [])])
-        times = failover_times(run for point in self.points if point.build >= since for run in point.runs)
-        is_enough = len(failover_times(run for point in self.points for run in point.runs)) >= _MIN_P95_RUNS
+        points = comparable_points(self.points)
+        times = failover_times(run for point in points if point.build >= since for run in point.runs)
+        is_enough = len(failover_times(run for point in points for run in point.runs)) >= _MIN_P95_RUNS
         return duration_percentile(times, 0.95) if times and is_enough else None
 
     @property
     def context(self) -> str:
         """The words that follow the scenario's title, such as "web-iscsi, longest of 5 runs"."""
         count, other = len(self.latest.runs), self.closer_to_budget
+        former = _last_downtime(self.before_upgrade)
         parts = (
             self.where,
             self.service and f"service {self.service}",
@@ -119,6 +136,7 @@ class Row:
             f"longest of {count} runs" if count > 1 else "",
             "percentile gate not met" if self.has_failed_gate else "",
             f"{other.service} was down {other.cells['Downtime']} of {other.cells['Budget']}" if other else "",
+            f"{seconds_text(former)} with Fenceline 1.0" if former else "",
             "" if self.is_current else f"last ran {self.latest.build.begun[:10]}",
         )
         return ", ".join(filter(None, parts))
@@ -179,6 +197,8 @@ class Overview:
         parts = [f"{failed} of {total} did not pass" if failed else f"{total} passed"]
         if self.regressions:
             parts[0] += f", {'and' if failed else 'but'} {len(self.regressions)} became slower"
+        if upgraded := sum(row.regression.spans_upgrade for row in self.regressions if row.regression):
+            parts[0] += f" ({upgraded} perhaps only by the upgrade from Fenceline 1.0)"
         if missing := len(self.rows) - len(current):
             parts.append(f"{missing} more did not run in the latest build")
             outdated = (row for row in self.rows if not row.is_current)
@@ -199,6 +219,22 @@ class Overview:
             if any(row.kind is not RunKind.SCENARIO for row in current):
                 parts[-1] += ", not counting chaos and seeded defects"
         return "; ".join(parts) + "."
+
+    @property
+    def upgrade_lines(self) -> list[str]:
+        """After an upgrade from Fenceline 1.0: what it means for the figures, and which settings have changed."""
+        changed: dict[str, dict[str, None]] = {}
+        for row in (row for row in self.rows if row.is_current and row.before_upgrade):
+            changes = topology_changes(row.before_upgrade[-1].runs[-1].settings, row.latest.runs[-1].settings)
+            changed.setdefault(row.series.topology, {}).update(dict.fromkeys(map(str, changes)))
+        if not changed:
+            return []
+        return [
+            "The figures of Fenceline 1.0 are not comparable: the default hardware is now a server, and a setting that "
+            "a topology does not state has the software's own default. State the values that your cluster has, then "
+            f"run `fenceline runs trend --accept` if it is slower. See {documentation('reference/stability.md')}.",
+            *(f"Since 1.0, in {name}: {', '.join(changes)}." for name, changes in sorted(changed.items()) if changes),
+        ]
 
     def text(self) -> str:
         """Return the sentence, the table and the regressions for a terminal. The long titles are the last column."""
@@ -224,7 +260,7 @@ class Overview:
         return "\n\n".join(paragraphs) + "\n"
 
     def _regression_lines(self) -> list[str]:
-        return [f"{row.title}: {text}" for row in self.rows if (text := row.trend_text)]
+        return [f"{row.title}: {text}" for row in self.rows if (text := row.trend_text)] + self.upgrade_lines
 
 
 def overview(runs: Sequence[Figures], only: Iterable[Path | str] | None = None) -> Overview:
@@ -260,6 +296,12 @@ def overview(runs: Sequence[Figures], only: Iterable[Path | str] | None = None) 
 def seconds_text(time: Duration | None) -> str:
     """Format a downtime with its unit, or a dash if none was measured."""
     return f"{time.text()} s" if time else _NO_VALUE
+
+
+def _last_downtime(points: Sequence[Point]) -> Duration | None:
+    """Return the downtime of the last of ``points`` that measured one, and was neither BROKEN nor INVALID."""
+    judged = (point for point in reversed(points) if point.verdict not in (Verdict.BROKEN, Verdict.INVALID))
+    return next(filter(None, (point.downtime for point in judged)), None)
 
 
 def _by_scenario(runs: Sequence[Figures]) -> dict[Series, list[Figures]]:

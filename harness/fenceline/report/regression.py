@@ -19,7 +19,7 @@ from statistics import fmean, median, median_low
 from typing import NamedTuple
 
 from fenceline.model.verdict import Verdict
-from fenceline.report.builds import Build, Point
+from fenceline.report.builds import Build, Point, comparable_points
 from fenceline.report.changes import Change, changes_text
 from fenceline.report.history import Figures
 from fenceline.report.stats import Duration, fisher_p_lower, t_test
@@ -58,6 +58,7 @@ class Regression:
         after: The same for the latest slow builds.
         phase: (name, seconds before, seconds after) for the phase that grew most, if one did.
         changes: The differences between the first slow build and the last one that was measured before it.
+        spans_upgrade: Whether it compares figures of Fenceline 1.0 with later ones.
     """
 
     since: Build
@@ -66,6 +67,7 @@ class Regression:
     after: Duration
     phase: tuple[str, float, float] | None
     changes: tuple[Change, ...]
+    spans_upgrade: bool = False
 
     def __str__(self) -> str:
         bound = "" if self.after.is_over else "≥ "
@@ -74,6 +76,8 @@ class Regression:
         if self.phase:
             name, before_s, after_s = self.phase
             text += f' The phase "{name}" grew from {before_s:.2f} to {bound}{after_s:.2f} s.'
+        if self.spans_upgrade:
+            text += " The earlier figure is from Fenceline 1.0, so the cause may be the upgrade, and not the cluster."
         if self.changes:
             return f"{text} Changed: {changes_text(self.changes)}."
         return f"{text} No change of a package or of the topology was recorded."
@@ -97,7 +101,7 @@ class _Sample(NamedTuple):
 
 def undecided_text(points: Sequence[Point]) -> str:
     """Return a sentence if the last of ``points`` looks slower, but follows too few builds to tell. Otherwise ""."""
-    samples = _samples(points)
+    samples = _samples(comparable_points(points))
     if not 1 < len(samples) <= _ENOUGH_BUILDS or samples[-1].build != points[-1].build:
         return ""
     *earlier, last = samples
@@ -118,7 +122,12 @@ def find_regression(points: Sequence[Point]) -> Regression | None:
 
     A CI job runs a scenario once for a push, and many times at night. The noise of the single runs would hide steps
     and raise false flags. So a single run counts only until the next build with repeats.
+
+    The builds since an upgrade from 1.0 are tested alone first, because the step at the upgrade would hide theirs.
     """
+    comparable = comparable_points(points)
+    if len(comparable) < len(points) and (regression := find_regression(comparable)):
+        return regression
     samples, repeated = _samples(points), _samples(points, min_runs=2)
     if len(repeated) < _ENOUGH_BUILDS or repeated[-1].build < samples[-_WINDOW:][0].build:
         return _find(samples, 1)
@@ -147,6 +156,7 @@ def _find(samples: list[_Sample], first_start: int) -> Regression | None:
         after=Duration(_level_s(recent), all(run.failover and run.failover.is_over for run in _runs(recent))),
         phase=max(phases, key=lambda phase: phase[2] - phase[1], default=None),
         changes=first.changes,
+        spans_upgrade=len({run.is_from_1_0 for run in _runs([*before, *recent])}) > 1,
     )
 
 
