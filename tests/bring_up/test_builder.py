@@ -52,6 +52,12 @@ def test_every_machine_has_its_interfaces_seed_and_disks(plan):
     assert plan.seeded == [("member", "rs-01"), ("member", "rs-02"), ("helper", "san-01")]
 
 
+@pytest.mark.parametrize(("driver_s", "boot_s"), [(4.0, 30.0), (90.0, 90.0)])
+def test_the_default_hardware_does_not_speed_up_a_driver_that_boots_slowly(plan, driver_s, boot_s):
+    plan.plan.driver.boot_time = driver_s
+    assert next(plan.plan.specs()).boot_time == boot_s
+
+
 def test_every_plug_in_contributes_to_the_seed(plan):
     spec = next(plan.plan.specs())
     with (

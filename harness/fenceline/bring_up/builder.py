@@ -169,7 +169,7 @@ class MachinePlan:
             folder,
             self.consoles / f"{node}.log",
             (*disks, *make_local_disks(topology, node, self.folder)),
-            topology.timing.boot_s or self.driver.boot_time,
+            topology.boot_time or max(topology.timing.boot_s, self.driver.boot_time),
             self.images[node],
             settings.role == "storage",
             root,
