@@ -49,6 +49,7 @@ from fenceline.scenario.names import (
     repetition_of,
     title_of,
     written_text,
+    written_title,
 )
 from fenceline.scenario.options import (
     ATTACH,
@@ -570,7 +571,7 @@ def scenario_fixture(request: pytest.FixtureRequest, fenceline_context: Scenario
 def pytest_runtest_setup(item: pytest.Item) -> Generator[None]:
     """Skip a scenario that must not run. Judge its run if a fixture fails on the cluster."""
     __tracebackhide__ = True
-    if is_scenario(item) and title_of(item) in option(item.config, "exclude"):
+    if is_scenario(item) and {title_of(item), written_title(item)} & {*option(item.config, "exclude")}:
         item.add_marker(pytest.mark.skip(reason="--fenceline-exclude"))
     if is_scenario(item) and _is_attached(item.config) and not steps_of(item):
         reason = "a real cluster runs only Gherkin scenarios, whose faults can be shown before the first is injected"

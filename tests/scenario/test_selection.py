@@ -111,3 +111,10 @@ def test_a_failed_gate_runs_again_beside_another_failure(tmp_path):
     failures = {f"features/one.feature::test_{name}": True for name in ("a", "b p50 at most 1 s")}
     (tmp_path / ".pytest_cache/v/cache/lastfailed").write_text(json.dumps(failures))
     assert re.findall(r"::test_(\w)", collect(tmp_path, "--lf")) == ["a", "b"]
+
+
+@pytest.mark.parametrize(("title", "skipped"), [("<what> dies", 2), ("nginx dies", 1)])
+def test_an_outline_is_excluded_as_a_whole_or_by_its_rows(tmp_path, title, skipped):
+    text = feature(**{"<what> dies": ""}).replace("Scenario:", "Scenario Outline:")
+    done = session(tmp_path, text + "Examples:\n|what|\n|nginx|\n|sbd|\n", options=(f"--fenceline-exclude={title}",))
+    assert done.code == 0 and f"{skipped} skipped" in done.output

@@ -71,6 +71,12 @@ def title_of(item: Any) -> str:
     return str(template.render(example_row(item)).name if template else item.nodeid.partition("[")[0])
 
 
+def written_title(item: Any) -> str:
+    """Return a scenario's title as its file has it, with the placeholders of an outline."""
+    template = getattr(item.parent, "templates", {}).get(item.originalname)
+    return str(template.name) if template else title_of(item)
+
+
 def example_row(item: Any) -> Mapping[str, str]:
     """Return the Examples row that pytest's ``item`` runs. For a test in Python, return its parameters."""
     parameters = getattr(getattr(item, "callspec", None), "params", {})

@@ -65,7 +65,7 @@ _OPTIONS: dict[str, dict[str, Any]] = {
         "action": "append",
         "default": [],
         "metavar": "TITLE",
-        "help": "do not run the scenario with exactly this title; may be repeated",
+        "help": "do not run the scenario or the outline with exactly this title; may be repeated",
     },
     "abort-probe": {
         "metavar": "COMMAND",
