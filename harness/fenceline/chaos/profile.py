@@ -96,6 +96,8 @@ class Profile(Strict):
     @field_validator("faults")
     @classmethod
     def _check_faults(cls, weights: dict[str, Weight]) -> dict[str, Weight]:
+        if replaced := [FAULTS.unknown_message(name) for name in weights if name in FAULTS.replaced.keys() - FAULTS]:
+            raise ValueError("\n".join(replaced))
         _check_weights(weights, list(FAULTS), "fault")
         return weights
 
@@ -178,4 +180,4 @@ def load_profile(name: str, project_folders: Sequence[Path] = ()) -> Profile:
     try:
         return Profile.model_validate(read_mapping(path, ProfileError, "families and their weights"))
     except ValidationError as error:
-        raise ProfileError(errors_text(str(path), error)) from error
+        raise ProfileError(errors_text(str(path), error, path)) from error

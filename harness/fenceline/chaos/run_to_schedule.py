@@ -48,10 +48,11 @@ def schedule_of_run(folder: Path) -> Schedule:
         # The history leaves out damaged events, and a replay without one of the faults would be another run.
         if damaged := history.malformed:
             raise ValueError(damaged[0].problem)
+        known = {*FAULTS, *FAULTS.replaced}  # the schedule's check names the successor of a replaced fault
         actions = tuple(
             _action(record, ready.t_ns, end_ns)
             for record in fault_records(history)
-            if record.begin.fault in FAULTS and record.injected_ns is not None
+            if record.begin.fault in known and record.injected_ns is not None
         )
         length_s = math.ceil((end_ns - ready.t_ns) / SECOND)
     if not actions:

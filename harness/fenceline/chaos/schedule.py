@@ -30,7 +30,7 @@ from fenceline.core.errors import FaultError, FencelineError
 from fenceline.faults import FAULTS, make_fault
 from fenceline.faults.compatibility import incompatibility
 from fenceline.faults.parameters import NODE, types_of
-from fenceline.model.documents import errors_text, read_mapping
+from fenceline.model.documents import errors_text, field_text, read_mapping, yaml_tree
 from fenceline.model.host_access import named_folders
 from fenceline.model.load import check_executable, check_paths, find_topology, is_own_topology, load_with_overrides
 from fenceline.model.strict import SingleLine, Strict
@@ -295,9 +295,9 @@ def resolve_roles(fault: str, parameters: Mapping[str, Any], node_of: Callable[[
     }
 
 
-def schedule_errors(schedule: Schedule, topology: Topology) -> Iterator[str]:
-    """Yield a line for each action of ``schedule`` that does not fit ``topology``."""
-    service = service_of(topology, schedule.service)
+def schedule_errors(schedule: Schedule, topology: Topology, file: Path | None = None) -> Iterator[str]:
+    """Yield a line for each action of ``schedule`` that does not fit ``topology``, with its line in ``file``."""
+    service, root = service_of(topology, schedule.service), yaml_tree(file)
     node_by_role = assign_roles(topology, service, topology.preferred_nodes(service)[0])
 
     def node_of(text: str) -> str:
@@ -314,24 +314,25 @@ def schedule_errors(schedule: Schedule, topology: Topology) -> Iterator[str]:
         return node_by_role[text]
 
     for number, action in enumerate(schedule.actions):
+        field = field_text(("actions", number), file, root)
         try:
             reason = incompatibility(
                 make_fault(action.fault, **resolve_roles(action.fault, action.parameters, node_of)), topology
             )
             if reason:
-                yield f"actions.{number}: {reason}"
+                yield f"{field}: {reason}"
             if action.after is not None:
                 anchor_predicate(action.after, node_of)
         except FencelineError as error:
-            yield f"actions.{number}: {error.message}"
+            yield f"{field}: {error.message}"
 
 
-def check_schedule(schedule: Schedule, topology: Topology, origin: str) -> None:
-    """Check that all actions fit ``topology``. ``origin`` names the schedule in the message.
+def check_schedule(schedule: Schedule, topology: Topology, origin: str, file: Path | None = None) -> None:
+    """Check that all actions fit ``topology``. ``origin`` names the schedule in the message, and ``file`` holds it.
 
     Raises:
         ScheduleError: With all errors at once.
     """
-    errors = list(schedule_errors(schedule, topology))
+    errors = list(schedule_errors(schedule, topology, file))
     if errors:
         raise ScheduleError(f"{origin}: {len(errors)} error(s)\n" + "\n".join(f"  {line}" for line in errors))

@@ -6,7 +6,8 @@ import errno
 import json
 import re
 import stat
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Mapping, Sequence
+from contextlib import suppress
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Any, cast
@@ -197,10 +198,38 @@ def plain_message(item: Mapping[str, Any]) -> str:
     return re.sub(r"^(?:Input|String|Value) should ", "must ", item["msg"].removeprefix("Value error, "))
 
 
-def errors_text(origin: str, error: ValidationError) -> str:
-    """Format a validation ``error`` of the input ``origin``, with one line and one field path per problem."""
-    lines = []
+def yaml_tree(file: Path | None) -> yaml.Node | None:
+    """Return the nodes of a YAML ``file`` that has been read before, with their lines, or None if that fails."""
+    with suppress(OSError, ValueError, yaml.YAMLError):
+        return yaml.compose(file.read_text(), yaml.SafeLoader) if file else None
+    return None
+
+
+def line_of(node: yaml.Node, keys: Sequence[str | int]) -> int:
+    """Return the line of the field at ``keys``, or of the innermost part of that path that the file has."""
+    line = node.start_mark.line
+    for key in keys:
+        if isinstance(node, yaml.MappingNode):
+            entries = [(name, value) for name, value in node.value if name.value == str(key)]
+        else:
+            is_item = isinstance(node, yaml.SequenceNode) and key in range(len(node.value))
+            entries = [(node.value[key], node.value[key])] if is_item else []
+        if not entries:
+            break
+        line, node = entries[-1][0].start_mark.line, entries[-1][1]
+    return line + 1
+
+
+def field_text(keys: Sequence[str | int], file: Path | None, root: yaml.Node | None) -> str:
+    """Return the dotted path of ``keys``, after "FILE:LINE: " if ``file`` has the ``yaml_tree`` ``root``."""
+    path = ".".join(map(str, keys))
+    return f"{file}:{line_of(root, keys)}: {path}" if root and path else path
+
+
+def errors_text(origin: str, error: ValidationError, file: Path | None = None) -> str:
+    """Format a validation ``error`` of the input ``origin``, with one line and one ``field_text`` per problem."""
+    lines, root = [], yaml_tree(file)
     for item in error.errors():
-        path = ".".join(str(part) for part in item["loc"])
+        path = field_text(item["loc"], file, root)
         lines += [f"  {path + ': ' if path else ''}{line}" for line in plain_message(item).splitlines()]
     return f"{origin}: {len(lines)} error(s)\n" + "\n".join(lines)

@@ -6,7 +6,6 @@ left out of a copy, and that copy is checked again.
 
 from __future__ import annotations
 
-import contextlib
 import copy
 import functools
 import re
@@ -19,7 +18,7 @@ import yaml
 from pydantic import ValidationError
 
 from fenceline.core.spelling import similar_words
-from fenceline.model.documents import plain_message
+from fenceline.model.documents import line_of, plain_message, yaml_tree
 from fenceline.model.pacemaker_options import field_for_option
 from fenceline.model.schema_fields import closest_fields, sibling_fields
 from fenceline.model.stack import STACKS
@@ -82,15 +81,12 @@ def topology_errors_text(raw: dict[str, Any], origin: str, file: Path | None, ov
         file: The file from which ``raw`` was read, for line numbers.
         overrides: The mapping that was merged over that file. Its fields have no line in the file.
     """
-    root = None
-    with contextlib.suppress(OSError, ValueError, yaml.YAMLError):
-        root = yaml.compose(file.read_text(), yaml.SafeLoader) if file else None
-    rows = []
+    root, rows = yaml_tree(file), []
     problems = _all_problems(raw)
     written_as = {(*old.keys[:-1], old.correction[0]): old.keys[-1] for old in problems if old.correction}
     for problem in _with_final_corrections(problems):
         keys = tuple(written_as.get(problem.keys[: index + 1], key) for index, key in enumerate(problem.keys))
-        line = 0 if root is None or _is_overridden(overrides, keys) else _line_of(root, keys)
+        line = 0 if root is None or _is_overridden(overrides, keys) else line_of(root, keys)
         text = ": ".join(filter(None, (".".join(map(str, problem.keys)), problem.message)))
         rows.append((line, f"  {file}:{line}: {text}" if line else f"  {text}"))
     return "\n".join([f"{origin}: {len(rows)} error(s)", *(text for _, text in sorted(rows, key=lambda row: row[0]))])
@@ -292,18 +288,3 @@ def _is_overridden(overrides: object, keys: Keys) -> bool:
             break
         overrides = overrides.get(key)
     return bool(keys) and overrides is not None
-
-
-def _line_of(node: yaml.Node, keys: Keys) -> int:
-    """Return the line of the field at ``keys``, or of the innermost part of that path that the file has."""
-    line = node.start_mark.line
-    for key in keys:
-        if isinstance(node, yaml.MappingNode):
-            entries = [(name, value) for name, value in node.value if name.value == str(key)]
-        else:
-            is_item = isinstance(node, yaml.SequenceNode) and _has(node.value, key)
-            entries = [(node.value[key], node.value[key])] if is_item else []
-        if not entries:
-            break
-        line, node = entries[-1][0].start_mark.line, entries[-1][1]
-    return line + 1

@@ -68,7 +68,10 @@ class Entry(Strict):
     @classmethod
     def _refuse_faults(cls, raw: object) -> object:
         if isinstance(raw, dict) and "causes" in raw:
-            raise ValueError("this entry names faults, as in version 1: remove it, and accept the finding again")
+            raise ValueError(
+                "this entry names faults, as in version 1: remove it, and accept the finding again: "
+                "the next campaign that has it prints the command, `fenceline chaos accept`"
+            )
         return raw
 
     def has_cause(self, finding: Finding) -> bool:

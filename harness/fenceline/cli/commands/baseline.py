@@ -84,7 +84,7 @@ def _find(finding_id: str, known: Sequence[Finding], location: Path) -> Finding:
     if not findings:
         raise FindingError(
             f"no finding {finding_id!r} in {location}: name the campaign's folder with --campaign. If it ran in CI, "
-            "download its artifacts first"
+            "download its artifacts first. A finding of version 1.0 has no cause, and needs a new campaign"
         )
     if len({(finding.topology, finding.key) for finding in findings}) > 1:
         raise FindingError(f"different findings in {location} have the id {finding_id}: write the entry by hand")

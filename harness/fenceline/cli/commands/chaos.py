@@ -14,6 +14,7 @@ import sqlite3
 from collections.abc import Iterator
 from contextlib import contextmanager
 from datetime import UTC, datetime
+from importlib.metadata import version
 from pathlib import Path
 from typing import TYPE_CHECKING
 
@@ -23,9 +24,11 @@ from fenceline.cli.commands.formatting import print_json
 from fenceline.cli.commands.runs import latest_run, reading_run
 from fenceline.core.clock import HOST_CLOCK
 from fenceline.core.disk_space import DiskFullError, reporting_full_disk
+from fenceline.core.distribution import DISTRIBUTION
 from fenceline.core.errors import FencelineError, HostError
 from fenceline.core.lock import mark_in_use
 from fenceline.core.paths import replace_file, write_output
+from fenceline.core.places import documentation
 from fenceline.core.project import Project, current_project
 from fenceline.core.repetition import RUNS_PER_BOOT
 
@@ -217,7 +220,17 @@ def checked_schedule(args: argparse.Namespace, project: Project) -> Schedule:
     from fenceline.chaos.schedule import check_schedule, topology_of
 
     schedule = load_schedule_or_run(args.schedule)
-    check_schedule(schedule, topology_of(schedule, project.topologies), args.schedule)
+    file = Path(args.schedule) if args.schedule.endswith((".yaml", ".yml")) else None
+    # Check the actions before the topology's key, which only says that something has changed.
+    topology = topology_of(schedule.model_copy(update={"topology_key": None}), project.topologies)
+    check_schedule(schedule, topology, args.schedule, file)
+    topology_of(schedule, project.topologies)
+    if schedule.fenceline and schedule.fenceline.partition(".")[0] != version(DISTRIBUTION).partition(".")[0]:
+        # The key leaves out the defaults, so it does not show that they have changed.
+        log_progress(
+            f"Fenceline {schedule.fenceline} generated this schedule, with other defaults for hardware and timeouts, "
+            f"so the result may differ: see {documentation('reference/stability.md')}"
+        )
     return schedule.model_copy(update={"driver": args.driver or schedule.driver})
 
 

@@ -62,9 +62,13 @@ def _rule_ids(values: Iterable[str]) -> set[str]:
         FencelineError: If a rule does not exist.
     """
     rule_ids = {rule_id.strip() for value in values for rule_id in value.split(",")} - {""}
+    problems = []
     for rule_id in sorted(rule_ids - RULES.keys()):
         nearest = difflib.get_close_matches(rule_id, list(RULES), n=3, cutoff=0)
-        raise FencelineError(f"--ignore: there is no rule {rule_id!r}; the nearest ids are {', '.join(nearest)}")
+        problems.append(f"there is no rule {rule_id!r}; the nearest ids are {', '.join(nearest)}")
+    if problems:
+        remedy = "correct or remove these ids; many rules of version 1.0 are gone"
+        raise FencelineError(f"--ignore: {remedy}", "\n".join(problems))
     return rule_ids
 
 
