@@ -177,7 +177,7 @@ def rule(
     """Return a decorator that registers a function as a lint rule.
 
     Args:
-        rule_id: The rule's stable id, as used by ``fenceline lint --ignore``.
+        rule_id: The rule's id, as used by ``fenceline lint --ignore``.
         reference: The manual or source code on which the rule is based.
         shown_by: The scenario that demonstrates the problem, usually a ``SHOWN_BY_`` constant.
         needs_cib: Run the rule only if the configuration has a CIB.
