@@ -246,7 +246,7 @@ def pytest_sessionstart(session: pytest.Session) -> None:
 
 def pytest_report_header(config: pytest.Config) -> str:
     driver = option(config, "driver")
-    clocks = " (times in [ ] are the host's, all others the simulation's)" if driver == "virtual" else ""
+    clocks = " (times in [ ] are the host's, all others the simulation's)" if _is_simulated(config) else ""
     return f"fenceline: driver {driver}, seed {option(config, 'seed')}{clocks}"
 
 
