@@ -1,6 +1,6 @@
 Feature: Exemptions
   In each scenario a correct cluster would violate an invariant, if the exemption in the comment did not apply.
-  `script/corpus attack` checks that with the saved logs of these scenarios.
+  `script/corpus attack` checks that each exemption is needed by a saved log, such as that of one of these scenarios.
 
   # slowed operation
   Scenario: The time that a fault adds to a start does not count

@@ -6,13 +6,14 @@ import argparse
 import difflib
 import json
 import lzma
+import subprocess
 import sys
 import tempfile
 from concurrent.futures import ProcessPoolExecutor
 from pathlib import Path
 
 from fenceline.judge import judge
-from tests.corpus import DATA, adversary, configurations, recording, runs
+from tests.corpus import DATA, ROOT, adversary, configurations, runs
 
 VERDICTS, DIAGNOSTICS, OUTPUTS = DATA / "verdicts.txt", DATA / "diagnostics.txt", DATA / "outputs.json.xz"
 
@@ -57,18 +58,28 @@ def update(_: argparse.Namespace) -> int:
     return 0
 
 
+def add(args: argparse.Namespace) -> int:
+    """Add a finished run to the corpus, with its verdict."""
+    print(runs.pack(args.folder.resolve(), "cases").relative_to(ROOT))
+    return update(args)
+
+
+def run_tour(folder: Path) -> None:
+    """Run the scenarios tagged ``@tour`` in virtual time, and leave their run folders in ``folder``."""
+    options = ("driver=virtual", "seed=1", f"runs-dir={folder}", f"history={folder}.sqlite")
+    subprocess.run(
+        [sys.executable, "-m", "pytest", "-q", "features", "-m", "tour", *(f"--fenceline-{each}" for each in options)],
+        cwd=ROOT,
+        stdin=subprocess.DEVNULL,
+        check=False,
+    )
+
+
 def record(args: argparse.Namespace) -> int:
-    """Replace the saved runs with new ones from real clusters in virtual time. All of them take about two hours."""
-    names = args.names or [*recording.SCENARIOS, *recording.TOPOLOGIES]
-    if unknown := set(names) - {*recording.SCENARIOS, *recording.TOPOLOGIES}:
-        sys.exit(f"{', '.join(sorted(unknown))}: give {', '.join(recording.SCENARIOS)} or the name of a topology")
-    with ProcessPoolExecutor(max_tasks_per_child=1) as pool:
-        jobs = [
-            pool.submit(recording.record_scenarios if name in recording.SCENARIOS else recording.record_episodes, name)
-            for name in names
-        ]
-        for job in jobs:
-            job.result()
+    """Replace the saved runs of the tour, with which `traces` compares."""
+    with tempfile.TemporaryDirectory() as scratch:
+        run_tour(Path(scratch, "runs"))
+        runs.replace("tour", Path(scratch, "runs"))
     return update(args)
 
 
@@ -86,7 +97,7 @@ def traces(_: argparse.Namespace) -> int:
     """Run the tour in virtual time and compare its trace hashes. They also depend on the guest's package versions."""
     saved = {runs.timing_hash(runs.unpack(path)["events.jsonl"]) for path in (runs.RUNS / "tour").iterdir()}
     with tempfile.TemporaryDirectory() as scratch:
-        recording.run_scenarios("tour", Path(scratch, "runs"))
+        run_tour(Path(scratch, "runs"))
         current = {
             runs.timing_hash(path.read_text()): path.parent.name
             for path in sorted(Path(scratch).glob("runs/*/events.jsonl"))
@@ -109,13 +120,11 @@ def main() -> int:
     parser = argparse.ArgumentParser(prog="script/corpus", description=__doc__)
     parser.set_defaults(command=check)
     commands = parser.add_subparsers(title="commands (default: check)")
-    for command in (check, update, record, attack, traces, show):
+    for command in (check, update, add, record, attack, traces, show):
         subparser = commands.add_parser(command.__name__, help=command.__doc__, description=command.__doc__)
         subparser.set_defaults(command=command)
-        if command is record:
-            subparser.add_argument(
-                "names", nargs="*", metavar="NAME", help=f"only these: {', '.join(recording.SCENARIOS)}, or a topology"
-            )
+        if command is add:
+            subparser.add_argument("folder", type=Path, metavar="RUN")
         if command is show:
             subparser.add_argument("paths", nargs="+", type=Path, metavar="ARCHIVE")
     args = parser.parse_args()

@@ -45,24 +45,23 @@ def pack(run_folder: Path, group: str) -> Path:
     """Add the run in ``run_folder`` to the folder ``group`` of the corpus, and return its archive."""
     files = portable_files(run_folder)
     facts = json.loads(files["run.json"])
-    title = f"seed {facts['seed']}" if group == "chaos" else facts["scenario"]
-    stem = re.sub(r"[^a-z0-9]+", "-", f"{facts['topology']} {title}".lower())[:90].strip("-")
+    stem = re.sub(r"[^a-z0-9]+", "-", f"{facts['topology']} {facts['scenario']}".lower())[:90].strip("-")
     path = RUNS / group / f"{stem}-{timing_hash(files['events.jsonl'])[:6]}.json.xz"
     path.parent.mkdir(parents=True, exist_ok=True)
     path.write_bytes(lzma.compress(json.dumps(files).encode()))
     return path
 
 
-def replace(group: str, folder: Path, pattern: str = "*") -> None:
-    """Replace the archives of ``group`` that match ``pattern`` with the finished runs in ``folder``.
+def replace(group: str, folder: Path) -> None:
+    """Replace the archives of ``group`` with the finished runs in ``folder``.
 
     Raises:
         SystemExit: If no run has a verdict. The archives are kept.
     """
     verdicts = sorted(folder.glob("*/verdict.json"))
     if not verdicts:
-        raise SystemExit(f"no run of {group}/{pattern} reached a verdict; its saved runs are unchanged")
-    for archive in (RUNS / group).glob(pattern):
+        raise SystemExit(f"no run of {group} reached a verdict; its saved runs are unchanged")
+    for archive in (RUNS / group).iterdir():
         archive.unlink()
     for verdict in verdicts:
         pack(verdict.parent, group)

@@ -24,7 +24,7 @@ from fenceline.chaos.results.summary import CampaignSummary
 from fenceline.cli import main
 from fenceline.cli.commands.nightly import write_reports
 from fenceline.model.verdict import Verdict
-from tests.corpus import ROOT, causes, recording
+from tests.corpus import ROOT, causes
 
 TODAY = date(2030, 6, 15)
 TWICE, DOWN = Violation("single mount", "twice", 4.0), Violation("failover budget", "over-budget", 40.0)
@@ -272,7 +272,8 @@ def test_an_id_that_two_findings_share_is_refused(monkeypatch, capsys):
 
 def test_the_shipped_plan_has_all_topologies_but_the_largest():
     topologies = set(load_plan(ROOT / "nightly" / "plan.yaml").topologies)
-    assert topologies == set(recording.TOPOLOGIES) - {"web-16", "web-remote-30"}
+    shipped = {path.stem for path in (ROOT / "topologies").glob("*.yaml")}
+    assert topologies == shipped - {"web-16", "web-remote-30"}
     entries = load_baseline(ROOT / "nightly" / "baseline.yaml", TODAY).entries
     assert all(set(entry.topologies) <= topologies for _, entry in entries)
 
