@@ -90,8 +90,8 @@ def test_a_known_defect_does_not_switch_off_a_gate(tmp_path):
     assert done.code == 1 and "FAIL: percentile gate" in done.output
 
 
-@pytest.mark.parametrize(("suffix", "expected"), [("", "b"), ("[3]", "ab"), (" p50 at most 1 s", "ab")])
-def test_a_scenario_that_failed_last_time_runs_again_outside_the_default_suite(tmp_path, suffix, expected):
+@pytest.mark.parametrize("suffix", ["", "[3]", " p50 at most 1 s"])
+def test_a_scenario_that_failed_last_time_runs_again_outside_the_default_suite(tmp_path, suffix):
     (tmp_path / "pytest.ini").write_text(SETTINGS)
     for folder in ("features", ".pytest_cache/v/cache"):
         (tmp_path / folder).mkdir(parents=True)
@@ -99,10 +99,9 @@ def test_a_scenario_that_failed_last_time_runs_again_outside_the_default_suite(t
     (tmp_path / ".pytest_cache/v/cache/lastfailed").write_text(
         json.dumps({f"features/one.feature::test_b{suffix}": True})
     )
-    assert re.findall(r"::test_(\w)", collect(tmp_path, "--lf")) == list(expected)
+    assert re.findall(r"::test_(\w)", collect(tmp_path, "--lf")) == ["b"]
 
 
-@pytest.mark.xfail(strict=True, reason="pytest drops the ids that it did not collect if it finds any other failure")
 def test_a_failed_gate_runs_again_beside_another_failure(tmp_path):
     for folder in ("features", ".pytest_cache/v/cache"):
         (tmp_path / folder).mkdir(parents=True)
@@ -118,3 +117,12 @@ def test_an_outline_is_excluded_as_a_whole_or_by_its_rows(tmp_path, title, skipp
     text = feature(**{"<what> dies": ""}).replace("Scenario:", "Scenario Outline:")
     done = session(tmp_path, text + "Examples:\n|what|\n|nginx|\n|sbd|\n", options=(f"--fenceline-exclude={title}",))
     assert done.code == 0 and f"{skipped} skipped" in done.output
+
+
+def test_a_run_with_a_failed_gate_stays_red_under_lf_when_the_other_failure_is_fixed(tmp_path):
+    options = ("-p", "cacheprovider", "--lf")
+    gated = "@verdict-PASS @away @p50(1s)"
+    first = session(tmp_path, feature(a="@verdict-FAIL @away", b=gated, c="@verdict-PASS @away"), options=options)
+    assert first.code == 1 and "2 failed" in first.output
+    second = session(tmp_path, feature(a="@verdict-PASS @away", b=gated, c="@verdict-FAIL @away"), options=options)
+    assert second.code == 1 and "1 failed" in second.output and "FAIL: percentile gate" in second.output

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Generator, Sequence
+from collections.abc import Generator, Iterable, Sequence
 from typing import Any
 
 import pytest
@@ -25,6 +25,18 @@ class Selection:
             raise pytest.UsageError("fenceline: --fenceline-shard would leave out failures: use --lf without it")
         self._config, self._clock, self._start_s = config, clock, clock.now()
         self._notes: list[str] = getattr(config, "workeroutput", {}).setdefault(_NOTES, [])
+
+    @pytest.hookimpl(wrapper=True, trylast=True)  # before --lf filters the result
+    def pytest_make_collect_report(self) -> Generator[None, pytest.CollectReport, pytest.CollectReport]:
+        """Make ``--lf`` run a scenario again whose failure has the id of no test, such as that of a gate."""
+        report = yield
+        if failures := _last_failures(self._config) - {node.nodeid for node in report.result}:
+            last_failed: Any = self._config.pluginmanager.get_plugin("lfplugin")
+            for item in report.result:
+                if isinstance(item, pytest.Item) and is_scenario(item) and _has_failed(item, failures):
+                    failure = pytest.TestReport(item.nodeid, item.location, {}, "failed", None, "call")
+                    last_failed.pytest_runtest_logreport(failure)
+        return report
 
     @pytest.hookimpl(wrapper=True)
     def pytest_collection_modifyitems(self, items: list[pytest.Item]) -> Generator[None]:
@@ -73,12 +85,20 @@ class Selection:
             terminalreporter.write_line(f"fenceline: {count} repetitions were skipped, because {OUT_OF_TIME}")
 
 
+def _last_failures(config: pytest.Config) -> set[str]:
+    """Return the ids that ``--lf`` asks for. Without that option there are none."""
+    return set(config.cache.get("cache/lastfailed", {})) if config.getoption("lf", False) else set()
+
+
+def _has_failed(item: pytest.Item, failures: Iterable[str]) -> bool:
+    # The id of a failure may also have a repetition's number, a sweep's point or a gate.
+    return any(re.match(re.escape(item.nodeid.partition("[")[0]) + r"\b", failure) for failure in failures)
+
+
 def _is_named(item: pytest.Item) -> bool:
     """Return whether an argument names ``item``, its file, or a folder with only a part of the features."""
     config = item.config
-    # The id of a failure may also have a repetition's number, a sweep's point or a gate.
-    failures = config.cache.get("cache/lastfailed", {}) if config.getoption("lf", False) else ()
-    if any(re.match(re.escape(item.nodeid.partition("[")[0]) + r"\b", failure) for failure in failures):
+    if _has_failed(item, _last_failures(config)):
         return True
     suites = [path.resolve() for path in (*config.getini(FEATURES_INI), config.rootpath / "features")]
     for argument in config.option.file_or_dir:
