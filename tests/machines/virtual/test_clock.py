@@ -192,7 +192,6 @@ def test_ctrl_c_at_any_point_of_a_wait_lets_the_teardown_run():
         assert outcomes == ["interrupted", "taken down"], point
 
 
-@pytest.mark.xfail(strict=True, raises=AssertionError, reason="its device then waits ten minutes for a hung kernel")
 def test_a_machine_that_was_removed_gets_no_interrupt(clock):
     calendar, sent = clock.calendar, []
     ours, theirs = socket.socketpair()

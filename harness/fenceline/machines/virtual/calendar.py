@@ -265,7 +265,8 @@ class Calendar:
         """Call ``send_message`` to interrupt the machine ``number``: now, or at its own time if that is ahead."""
         machine = self.machines.get(number)
         if machine is None:
-            send_message()
+            if number == NO_MACHINE:  # a machine that was removed may hang, and would never acknowledge it
+                send_message()
             return
         if self._tick:  # deliver it later, on the machine's own CPU
             machine.interrupts.append(send_message)
