@@ -20,7 +20,7 @@ class Frontend:
 
     def __init__(self, device: Device, rings: int) -> None:
         self.device, self.calendar = device, device.calendar
-        self.memfd = os.memfd_create("guest")
+        self.memfd = os.memfd_create("guest", os.MFD_CLOEXEC | os.MFD_ALLOW_SEALING)
         os.ftruncate(self.memfd, SIZE)
         self.memory = mmap.mmap(self.memfd, SIZE)
         self.calls: list[tuple[int, bytes]] = []

@@ -2,9 +2,7 @@
 
 from __future__ import annotations
 
-import faulthandler
 import os
-import resource
 import struct
 from types import SimpleNamespace
 
@@ -337,15 +335,15 @@ def test_a_guest_that_reads_no_replies_does_not_block_the_simulation(guest):
         guest.send(1, b"")
 
 
-@pytest.mark.xfail(strict=True, reason="SIGBUS: the guest's memory is a mapped file that the guest can truncate")
-@pytest.mark.filterwarnings("ignore:.*fork:DeprecationWarning")
-def test_a_guest_that_truncates_its_memory_does_not_kill_the_process(guest, disk):
-    os.ftruncate(guest.memfd, 0)
-    if (pid := os.fork()) == 0:
-        try:
-            faulthandler.disable()
-            resource.setrlimit(resource.RLIMIT_CORE, (0, 0))
-            disk.kicked(0)
-        finally:
-            os._exit(0)
-    assert os.waitpid(pid, 0)[1] == 0
+def test_a_guest_cannot_truncate_its_memory_which_would_kill_the_process(guest, disk):
+    with pytest.raises(PermissionError):
+        os.ftruncate(guest.memfd, 0)
+    disk.kicked(0)
+
+
+def test_memory_that_cannot_be_sealed_is_refused(guest, tmp_path):
+    size = len(guest.memory)
+    with (tmp_path / "memory").open("w+b") as file:
+        file.truncate(size)
+        with pytest.raises(MachineError, match="broke the vhost-user protocol"):
+            guest.send(5, struct.pack("<IIQQQQ", 1, 0, 0, size, 0, 0), [file.fileno()])

@@ -22,7 +22,7 @@ from fenceline.machines.virtual.kernel_build import find_kernel
 from fenceline.machines.virtual.kernel_process import KernelProcess
 from fenceline.machines.virtual.network.nic import NetworkCard
 from fenceline.machines.virtual.network.switch import LATENCY, Switch
-from fenceline.machines.virtual.seeded_random import kernel_seed, seeded_library
+from fenceline.machines.virtual.seeded_random import kernel_seed
 from fenceline.machines.virtual.work_costs import PROFILES, WorkCosts
 
 pytestmark = [
@@ -98,7 +98,7 @@ class Simulation:
             )
         for kernel in self.kernels:
             kernel.power_on(
-                {"LD_PRELOAD": str(seeded_library()), "FENCELINE_SEED": str(kernel_seed(seed, kernel.name, 1))},
+                {"FENCELINE_SEED": str(kernel_seed(seed, kernel.name, 1))},
                 lambda: None,
             )
 

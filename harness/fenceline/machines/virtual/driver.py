@@ -25,7 +25,7 @@ from fenceline.machines.virtual.devices.disk import Disk, Medium
 from fenceline.machines.virtual.kernel_build import VirtualKernel
 from fenceline.machines.virtual.kernel_process import KernelProcess
 from fenceline.machines.virtual.network.nic import NetworkCard
-from fenceline.machines.virtual.seeded_random import kernel_seed, seeded_library
+from fenceline.machines.virtual.seeded_random import kernel_seed
 from fenceline.machines.virtual.time_travel import TimeTravelClient
 from fenceline.machines.virtual.work_costs import PROFILES
 from fenceline.model.event import Uncharged
@@ -122,7 +122,6 @@ class VirtualMachine(MachineBase):
         stamp_ns = self._clock.now_ns()
         self._kernel.power_on(
             {
-                "LD_PRELOAD": str(seeded_library()),
                 "FENCELINE_SEED": str(kernel_seed(self._clock.seed, self.name, self._boot_count)),
             },
             lambda: self._on_kernel_exit(self._boot_count),

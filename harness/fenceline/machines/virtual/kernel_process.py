@@ -17,6 +17,7 @@ from fenceline.machines.kernel_process import start_kernel, write_reset_script
 from fenceline.machines.virtual.calendar import Calendar
 from fenceline.machines.virtual.devices.disk import Disk
 from fenceline.machines.virtual.devices.vhost import Device
+from fenceline.machines.virtual.seeded_random import seeded_library
 from fenceline.machines.virtual.time_travel import TimeTravelClient, shared_file
 from fenceline.machines.virtual.uncharged import ComputeMeter
 from fenceline.machines.virtual.work_costs import PROFILES, WorkCosts
@@ -157,12 +158,13 @@ class KernelProcess:
             HostError: If the kernel cannot be started.
             MachineError: If it exits at once, or never gets that far.
         """
+        library = seeded_library()
         # The guest writes nothing on the host: its folder is in memory, with only the sockets of its devices in it.
         access = Sandbox(
-            cached=[Path(environment["LD_PRELOAD"])] if "LD_PRELOAD" in environment else [],
+            cached=[library],
             scratch=[self.folder],
             workdir=self.folder,
-            environment={"HOME": ".", **environment},
+            environment={"HOME": ".", "LD_PRELOAD": str(library), **environment},
             writable=[self.calendar.require_path, *(device.path for device in self.devices)],
         )
         try:

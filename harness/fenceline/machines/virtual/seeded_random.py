@@ -1,4 +1,4 @@
-"""Gives the simulated machines' kernels seeded random numbers: see ``kernel/seeded.c``."""
+"""Gives the simulated machines' kernels seeded random numbers and sealable memory: see ``kernel/seeded.c``."""
 
 from __future__ import annotations
 

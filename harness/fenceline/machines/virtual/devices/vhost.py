@@ -11,6 +11,7 @@ See QEMU's docs/interop/vhost-user.rst, and the virtio specification 1.2, 2.7 "S
 from __future__ import annotations
 
 import contextlib
+import fcntl
 import mmap
 import os
 import socket
@@ -397,6 +398,8 @@ class Device:
             raise self._guest_error("shrank its memory")
         fd = self._descriptors.pop(0)
         try:
+            # If the guest could truncate the file, the next access would kill this process with SIGBUS.
+            fcntl.fcntl(fd, fcntl.F_ADD_SEALS, fcntl.F_SEAL_SHRINK)
             self.memory = mmap.mmap(fd, size + offset)
         finally:
             os.close(fd)

@@ -4,9 +4,30 @@
  * FENCELINE_SEED is a number; the same number gives the same bytes.
  */
 #define _GNU_SOURCE
+#include <fcntl.h>
+#include <stdarg.h>
 #include <stdint.h>
 #include <stdlib.h>
+#include <sys/mman.h>
 #include <sys/types.h>
+
+/*
+ * The kernel keeps the guest's memory in an O_TMPFILE (arch/um/os-Linux/mem.c). The devices accept only a file that
+ * they can seal against truncation, which is a memfd.
+ */
+int open64(const char *path, int flags, ...)
+{
+	mode_t mode = 0;
+	va_list arguments;
+
+	if ((flags & O_TMPFILE) == O_TMPFILE)
+		return memfd_create("fenceline-memory", MFD_CLOEXEC | MFD_ALLOW_SEALING);
+	va_start(arguments, flags);
+	if (flags & O_CREAT)
+		mode = va_arg(arguments, mode_t);
+	va_end(arguments);
+	return openat(AT_FDCWD, path, flags, mode);
+}
 
 ssize_t getrandom(void *buffer, size_t size, unsigned int flags)
 {
