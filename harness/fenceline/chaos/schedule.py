@@ -31,6 +31,7 @@ from fenceline.faults import FAULTS, make_fault
 from fenceline.faults.compatibility import incompatibility
 from fenceline.faults.parameters import NODE, types_of
 from fenceline.model.documents import errors_text, field_text, read_mapping, yaml_tree
+from fenceline.model.guest import resolve_guest_paths
 from fenceline.model.host_access import named_folders
 from fenceline.model.load import check_executable, check_paths, find_topology, is_own_topology, load_with_overrides
 from fenceline.model.strict import SingleLine, Strict
@@ -162,6 +163,8 @@ def topology_key(topology: Topology) -> str:
     raw = topology.model_dump(mode="json", exclude_defaults=True, exclude={"limits"})
     resources = [resource for service in raw.get("services", {}).values() for resource in service["group"]]
     guests = [owner.get("guest") or {} for owner in (raw, *raw["nodes"].values())]
+    for guest in guests:  # a package or an image counts by its name, wherever the project is checked out
+        guest.update(resolve_guest_paths(guest, lambda path: Path(path).name))
     for owner in (*resources, *guests):
         owner.pop("writable", None)  # it changes the clients, and not the cluster
         for content in owner.get("files", {}).values():

@@ -169,13 +169,14 @@ def test_a_guests_file_gives_the_same_episodes_in_every_checkout(tmp_path: Path)
     assert key_in("here") == key_in("there")
 
 
-@pytest.mark.xfail(strict=True, reason="a fault's duration is chosen without regard to its period")
 def test_a_periodic_fault_lasts_until_it_repeats():
     actions = actions_of(generator_of("web-iscsi", Profile(mode="any", faults={"stun-again": 1})), 5)
-    assert all(action.lasts > action.parameters.get("seconds", 0.7) for action in actions)
+    assert actions
+    assert all(each.lasts > each.parameters.get("seconds", 0.7) + each.parameters.get("up", 5) for each in actions)
 
 
-@pytest.mark.xfail(strict=True, reason="the hash has the path of a package, and not its content")
 def test_a_package_gives_the_same_episodes_in_every_checkout(web):
-    guests = (web.guest.model_copy(update={"debs": (path,)}) for path in ("/here/a.deb", "/there/a.deb"))
-    assert len({topology_key(web.model_copy(update={"guest": guest})) for guest in guests}) == 1
+    paths = "/here/a_1.deb", "/there/a_1.deb", "/here/a_2.deb"
+    guests = (web.guest.model_copy(update={"debs": (path,)}) for path in paths)
+    here, there, newer = (topology_key(web.model_copy(update={"guest": guest})) for guest in guests)
+    assert here == there != newer

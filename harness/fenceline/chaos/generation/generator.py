@@ -216,6 +216,8 @@ class ScheduleGenerator:
         ends_by_itself = duration_of(fault) is not None
         timing = self._choose_timing(stream, is_first, now_s)
         seconds = self._duration_s(stream, round(max(1.0, length_s - timing.get("at", now_s)), 1))
+        if seconds <= getattr(fault, "period", 0.0):
+            return None  # It would be healed before it repeats.
         if ends_by_itself:
             fault = with_parameter(fault, "seconds", seconds) or fault
         stays_active = (

@@ -99,6 +99,11 @@ class RepeatedStun(_Pause):
     )
     heal_steps: ClassVar[tuple[StepText, ...]] = (StepText("<node> hangs no more"),)
 
+    @property
+    def period(self) -> float:
+        """The seconds from the start of one pause to the start of the next."""
+        return self.seconds + self.up
+
     def claims(self, topology: Topology) -> frozenset[Claim]:
         # A restart does not end this fault: a fenced node is paused again once it is back on.
         return frozenset({replace(power_claim(self.node), machine=None)})

@@ -63,6 +63,11 @@ class LinkFlap(NetworkCut):
     )
     heal_steps: ClassVar[tuple[StepText, ...]] = (StepText("the <networks> of <node> stops flapping"),)
 
+    @property
+    def period(self) -> float:
+        """The seconds from one unplugging to the next."""
+        return self.down + self.up
+
     def claims(self, topology: Topology) -> frozenset[Claim]:
         return frozenset(replace(claim, shared=False) for claim in super().claims(topology))
 
