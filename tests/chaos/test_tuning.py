@@ -22,6 +22,7 @@ from fenceline.cli.commands.tune import _real_time_folder, _tuning
 from fenceline.core.project import current_project
 from fenceline.judge.timeline.history import History
 from fenceline.model.load import load_topology
+from fenceline.model.units import parse_duration
 from fenceline.model.verdict import Incident, Verdict
 from tests.judge.logs import A, B, Log, ns
 
@@ -333,6 +334,6 @@ def test_the_first_reaction_belongs_to_the_last_action_before_it(react, expected
     assert (reaction.action if isinstance(expected, int) else reaction) == expected
 
 
-@pytest.mark.xfail(strict=True, reason="only the automatic candidates know the limit of Patroni's manual")
 def test_no_generated_value_is_below_the_manuals_limit():
-    assert ("stack.ttl=15s",) not in tuning_of("--rto", "30s", "--vary", "stack.ttl", topology="pgsql-patroni").named
+    named = tuning_of("--rto", "30s", "--vary", "stack.ttl", topology="pgsql-patroni").named
+    assert min(parse_duration(each.partition("=")[2]) for settings in named for each in settings) >= 20

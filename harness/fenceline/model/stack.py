@@ -210,6 +210,8 @@ class StackModel(Strict):
     fenced_log: ClassVar[tuple[str, str] | None] = None
     #: The fields that ``tune`` may vary on request, besides those of ``with_timeout``.
     tunable: ClassVar[tuple[str, ...]] = ()
+    #: The least seconds that the software's manual allows for a field. ``tune`` generates no value below them.
+    minimums_s: ClassVar[Mapping[str, float]] = {}
     #: The seconds for which a member that starts alone waits for the others, before it decides for itself.
     election_s: ClassVar[float] = 0.0
     #: The seconds that the stack takes to give up the connection to a remote node, and to connect to one that booted.

@@ -73,7 +73,7 @@ def named(topology: Topology, options: Sequence[str]) -> list[Settings]:
         if path in values_s or not (listed or present.get(path)):
             raise TuningError(f"--vary {path}: give it once, with its values, as in {path}=1s,2s")
         try:
-            times_s = map(parse_duration, listed.split(",")) if listed else (present[path] * each for each in _FACTORS)
+            times_s = map(parse_duration, listed.split(",")) if listed else _around(topology, path, present[path])
             values_s[path] = sorted(set(times_s), reverse=True)  # of equally good candidates, the first is proposed
         except ValueError as error:
             raise TuningError(f"--vary {path}: {error}") from error
@@ -81,6 +81,11 @@ def named(topology: Topology, options: Sequence[str]) -> list[Settings]:
         raise TuningError(f"--vary gives {count} combinations: list values, as in PATH=1s,2s, for at most {_MAX_NAMED}")
     combinations = (dict(zip(values_s, each, strict=True)) for each in itertools.product(*values_s.values()))
     return list(dict.fromkeys(_changes(topology, each) for each in combinations))
+
+
+def _around(topology: Topology, path: str, present_s: float) -> list[float]:
+    minimum_s = topology.stack.minimums_s.get(path.removeprefix("stack."), 0.0)
+    return [max(minimum_s, present_s * factor) for factor in _FACTORS]
 
 
 def _is_nameable(topology: Topology, path: str) -> bool:

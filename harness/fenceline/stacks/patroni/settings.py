@@ -42,6 +42,7 @@ class PatroniSettings(ReplicatingStackModel):
     )
     membership: ClassVar[Path] = Path(__file__).with_name("membership.py")
     packages: ClassVar[frozenset[str]] = frozenset({"patroni", "etcd-server", "python3-etcd"})
+    minimums_s: ClassVar[Mapping[str, float]] = {"ttl": 20, "loop_wait": 1, "retry_timeout": 3}
 
     kind: Literal["patroni"]
     ttl: Duration = Field(30.0, ge=5, description="lifetime of the leader key")
@@ -105,9 +106,11 @@ class PatroniSettings(ReplicatingStackModel):
 
     def with_timeout(self, timeout_s: float) -> dict[str, float]:
         # "Dynamic Configuration Settings": ttl is at least 20 s, and at least loop_wait + 2 x retry_timeout.
+        if timeout_s < self.minimums_s["ttl"]:
+            return {}
         loop_wait_s = min(self.loop_wait, timeout_s // 3)
         retry_s = min(self.retry_timeout, (timeout_s - loop_wait_s) // 2)
-        return {"ttl": timeout_s, "loop_wait": loop_wait_s, "retry_timeout": retry_s} if timeout_s >= 20 else {}
+        return {"ttl": timeout_s, "loop_wait": loop_wait_s, "retry_timeout": retry_s}
 
     def problems(self, topology: TopologyView) -> list[str]:
         problems = super().problems(topology)
