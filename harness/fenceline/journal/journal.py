@@ -13,8 +13,10 @@ import errno
 import fcntl
 import json
 import os
+import secrets
 import tempfile
 import threading
+from collections.abc import Iterator
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
@@ -197,3 +199,11 @@ def run_folder(identity: str, journal: Journal, undo: contextlib.ExitStack) -> P
     undo.callback(journal.done, entry)
     undo.callback(remove_folder, folder)
     return folder
+
+
+@contextlib.contextmanager
+def temporary_folder() -> Iterator[Path]:
+    """Yield a temporary folder with a journal of its own, so that `fenceline reap` removes it after a crash."""
+    identity = secrets.token_hex(4)
+    with contextlib.ExitStack() as undo:
+        yield run_folder(identity, open_journal(identity, undo), undo)

@@ -111,12 +111,12 @@ def test_a_usage_error_is_one_message(tmp_path, monkeypatch, options, message):
     assert done.code == pytest.ExitCode.USAGE_ERROR and message in done.output and "Traceback" not in done.output
 
 
-@pytest.mark.xfail(strict=True, raises=AssertionError, reason="only the temporary folders of clusters are in a journal")
 def test_reap_removes_the_temporary_folder_of_a_killed_session(tmp_path, monkeypatch, scheduler):
     monkeypatch.setenv("TMPDIR", str(tmp_path))
     session(tmp_path, FAILS, options=("--fenceline-scheduler", scheduler), conftest=CONFTEST + KILLED)
+    assert list(tmp_path.glob("fl-*"))
     reap(tmp_path / "state/journal")
-    assert not list(tmp_path.glob("fenceline-*"))
+    assert not [*tmp_path.glob("fl-*"), *tmp_path.glob("fenceline-*")]
 
 
 def test_a_worker_gets_only_the_text_files_of_the_project(tmp_path):

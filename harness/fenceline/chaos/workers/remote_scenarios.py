@@ -13,7 +13,6 @@ import shutil
 import signal
 import subprocess
 import sys
-import tempfile
 from collections.abc import Callable, Generator, Iterator, Sequence
 from itertools import count, groupby
 from pathlib import Path
@@ -36,6 +35,7 @@ from fenceline.core.terminal import printable
 from fenceline.core.trust import PERMISSIONS
 from fenceline.core.wait import Deadline
 from fenceline.host.process import signal_child
+from fenceline.journal.journal import temporary_folder
 from fenceline.report.untrusted import import_allure_results
 from fenceline.scenario.names import is_scenario
 from fenceline.scenario.result_output import FAILOVER_PROPERTY
@@ -71,8 +71,8 @@ def run_scenario_job(job: dict[str, Any], output: int | None = None) -> dict[str
     if is_cancelled(session):
         return {"error": "it was cancelled"}
     try:
-        with running_job(), tempfile.TemporaryDirectory(prefix="fenceline-features-") as base:
-            project, results, reports, log = (Path(base) / name for name in ("project", "results", "reports", "output"))
+        with running_job(), temporary_folder() as base:
+            project, results, reports, log = (base / name for name in ("project", "results", "reports", "output"))
             unpack(request["project"], project)
             results.mkdir()
             command = [
@@ -85,7 +85,7 @@ def run_scenario_job(job: dict[str, Any], output: int | None = None) -> dict[str
                 "no:cacheprovider",
                 f"--rootdir={project}",
                 f"--fenceline-runs-dir={results / 'runs'}",
-                f"--fenceline-history={Path(base) / 'history.sqlite'}",
+                f"--fenceline-history={base / 'history.sqlite'}",
                 *request["options"],
                 *([f"--alluredir={results / 'allure'}"] if request["allure"] else []),
                 *request["scenarios"],
@@ -284,7 +284,7 @@ def run_remotely(
     """
     waiting = list(batches(items))
     submitted: dict[int, list[pytest.Item]] = {}
-    with tempfile.TemporaryDirectory(prefix="fenceline-fleet-") as base:
+    with temporary_folder() as base:
 
         def collect(message: WorkerMessage, is_interrupted: bool = False) -> None:
             assert message.number is not None
@@ -292,7 +292,7 @@ def run_remotely(
                 _report_job(
                     submitted.pop(message.number),
                     message,
-                    Path(base) / str(message.number),
+                    base / str(message.number),
                     runs,
                     allure,
                     on_run_saved,
@@ -318,7 +318,7 @@ def run_remotely(
                             number,
                             _feature_id(batch[0]),
                             json.dumps(request),
-                            Path(base) / str(number),
+                            base / str(number),
                             PYTEST_ORIGIN,
                             _SCENARIO_TIMEOUT_S * len(batch),
                         ),
