@@ -5,7 +5,6 @@ import subprocess
 import pytest
 
 from fenceline.applications.nginx import seed_real_server
-from fenceline.core.errors import ClusterError
 from fenceline.guest.seed import SeedDisk
 from fenceline.model.load import TopologyError, load_topology, merged, parse_topology
 from fenceline.stacks.keepalived import config
@@ -289,8 +288,8 @@ def test_an_application_that_nothing_would_start_is_refused():
         "services": {"web": {"group": group, "domain": {"nodes": ["a", "b"]}, "failover_budget": "5s"}},
     }
     raw["networks"]["service"]["subnet"] = "192.168.81.0/24"
-    with pytest.raises(ClusterError, match="starts no nginx"):
-        KeepalivedStack(parse_topology(raw, "a test"), {}, lambda node: True).seed_member("a", SeedDisk())
+    with pytest.raises(TopologyError, match="starts no nginx"):
+        parse_topology(raw, "a test")
 
 
 def test_the_proxy_survives_a_failure_of_the_boot_script():
@@ -299,7 +298,6 @@ def test_the_proxy_survives_a_failure_of_the_boot_script():
     assert any("fenceline-late" in path and "KillMode=process" in text for path, (text, _) in seed.files.items())
 
 
-@pytest.mark.xfail(strict=True, reason="it is refused only when the cluster starts")
 def test_an_application_that_keepalived_does_not_start_is_refused_with_the_topology():
     topology = load_topology("haproxy-keepalived")
     web = topology.services["web"]

@@ -4,10 +4,9 @@ from __future__ import annotations
 
 from collections.abc import Callable, Mapping
 
-from fenceline.core.errors import ClusterError
 from fenceline.guest.seed import SeedDisk
 from fenceline.guest.ssh import Session
-from fenceline.model.topology import Daemon, Topology
+from fenceline.model.topology import Topology
 from fenceline.stacks.base import SessionStack
 from fenceline.stacks.keepalived import config, status
 from fenceline.stacks.state import ClusterState
@@ -70,11 +69,6 @@ class KeepalivedStack(SessionStack):
                 seed.late.append(_proxy_command(name))
                 # The boot script fails if keepalived is stopped while it starts. systemd would then kill the proxy.
                 seed.add("/etc/systemd/system/fenceline-late.service.d/proxy.conf", "[Service]\nKillMode=process\n")
-            elif isinstance(service.daemon, Daemon):
-                raise ClusterError(
-                    f"services.{name}: the keepalived stack starts no {service.daemon.name}; "
-                    "use haproxy, and put the application on its real servers"
-                )
         if topology.stack.start == "boot":
             seed.late.append(seed.enable("keepalived"))
 

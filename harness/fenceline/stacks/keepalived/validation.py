@@ -38,6 +38,13 @@ def problems(topology: Topology) -> list[str]:
             for index, resource in enumerate(service.group)
             if resource.kind == "resource" and not resource.agent.startswith("systemd:")
         ]
+        is_generated = not (topology.stack.runs_own_configuration or topology.attached)
+        daemon = service.daemon
+        if is_generated and daemon and daemon.kind == "daemon" and daemon.name not in topology.stack.serving_daemons:
+            messages.append(
+                f"services.{name}: the keepalived stack starts no {daemon.name}; "
+                "use haproxy, and put the application on its real servers"
+            )
         if service.domain.restricted and len(service.domain.nodes) < len(topology.cluster_nodes):
             messages.append(
                 f"services.{name}.domain.restricted: is not supported, because every keepalived node can hold every "
