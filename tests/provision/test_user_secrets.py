@@ -6,6 +6,7 @@ import json
 import shlex
 import shutil
 import subprocess
+import sys
 
 import pytest
 
@@ -49,15 +50,31 @@ def test_files_and_inline_values_are_decrypted_beside_a_vault_with_another_passw
         ("MRK 7 x9", "MRK+7+x9"),
         ('MRK"ä\\7', repr(json.dumps('MRK"ä\\7'))[2:-2]),
         ("MRK-horse-battery", "MRK-horse- [...]"),
-        pytest.param(
-            "MRKplain7Qz81xWvTq55",
-            "81xWvTq55",
-            marks=pytest.mark.xfail(strict=True, reason="pytest's diffs drop the start of a text without an ellipsis"),
-        ),
     ],
 )
 def test_an_escaped_or_abbreviated_secret_is_masked(secret, shown):
     assert KnownSecrets([secret]).mask(f"got {shown} here") == "got ... here"
+
+
+@pytest.mark.integration
+def test_a_secret_that_pytests_diff_has_cut_is_masked(tmp_path):
+    secret = "MRKplain7Qz81xWvTq55"
+    (tmp_path / "pytest.ini").touch()
+    (tmp_path / "test_diff.py").write_text(
+        f"TEXT = 'x' * 50 + {secret!r} + 'y' * 50\n"
+        "def test_start(): assert TEXT[:70] + 'a' == TEXT[:70] + 'b'\n"
+        "def test_end(): assert 'a' + TEXT[50:] == 'b' + TEXT[50:]\n"
+    )
+    environment = {"PYTEST_DISABLE_PLUGIN_AUTOLOAD": "1"}
+    command = [sys.executable, "-m", "pytest"]
+    output = subprocess.run(command, cwd=tmp_path, env=environment, text=True, capture_output=True, timeout=60).stdout
+    assert "z81xWvTq55a" in output and "aMRKplain7\n" in output
+    masked = KnownSecrets([secret]).mask(output)
+    assert "+ ...a" in masked and "Tq55" not in masked and "MRK" not in masked
+
+
+def test_a_name_that_is_a_piece_of_a_secret_stays_outside_a_diff():
+    assert KnownSecrets(["database01-MRK7"]).mask("- database01 is lost") == "- database01 is lost"
 
 
 def test_the_quotes_around_a_secret_and_similar_words_stay():

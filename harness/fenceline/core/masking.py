@@ -209,6 +209,9 @@ _SUBSTITUTE = re.compile(r"msk[0-9a-f]{5}(?:x[0-9a-f]{5})?")
 _VRRP_LENGTH = 8
 #: A shorter piece of an abbreviated secret cannot be distinguished from ordinary text.
 _MIN_REMAINS = 4
+#: pytest's diff of two long strings leaves out their common start and end, and puts no ellipsis there.
+_SHORTENED_DIFF = re.compile(r"Skipping \d+ identical (?:leading|trailing) characters")
+_DIFF_LINE = re.compile(r"^E?[ \t]*[-+ ] (?! *Skipping )(.*)", re.MULTILINE)
 
 
 def is_secret(name: str, value: str | None = None) -> bool:
@@ -390,7 +393,16 @@ class KnownSecrets:
         spans = [match.span() for match in self._pattern.finditer(text)]
         for gap in re.finditer(r" ?\[?\.\.\.\]?", text):  # pytest and textwrap may cut a text within a secret
             spans += self._remains_around(text, *gap.span())
+        if _SHORTENED_DIFF.search(text):
+            spans += self._pieces_in_diff(text)
         return mask(_replace(text, dict.fromkeys(spans, "...")))
+
+    def _pieces_in_diff(self, text: str) -> Iterator[Span]:
+        """Yield every piece of a secret in the lines of a diff. Elsewhere a piece may be the name of a node."""
+        for line in _DIFF_LINE.finditer(text):
+            for start in range(line.start(1), line.end(1) - _MIN_REMAINS + 1):
+                if any(text[start : start + _MIN_REMAINS] in secret for secret in self._values):
+                    yield start, start + _MIN_REMAINS
 
     def _remains_around(self, text: str, start: int, end: int) -> Iterator[Span]:
         for value in (spelling for secret in self._values for spelling in (secret, repr(secret + '"')[1:-2])):
