@@ -65,7 +65,6 @@ def test_dependency_cycle_is_broken_and_noted():
     assert (topology.services["s"].after, topology.services["t"].after) == (("t",), ())
 
 
-@pytest.mark.xfail(strict=True, reason="rgmanager's drbd agent gets a stub and a LUN")
 def test_drbd_element_becomes_a_drbd_resource():
     topology, notes = adopted(
         source(

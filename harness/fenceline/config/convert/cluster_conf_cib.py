@@ -69,6 +69,7 @@ KNOWN_ATTRIBUTES = {
     "clusterfs": _FILESYSTEM_ATTRIBUTES,
     "netfs": {"name", "ref", "host", "export", "mountpoint", "fstype", "options", "force_unmount"},
     "script": {"name", "ref", "file"},
+    "drbd": {"name", "ref", "resource"},
     "lvm": {"name", "ref", "vg_name", "lv_name", "self_fence"},
 }
 #: Elements whose attributes are never reported as untranslated.
@@ -194,10 +195,17 @@ class CibTranslation:
         """Add a group for the service, and the constraints for its domain and its dependency."""
         group_id = _cib_id(service.get("name") or "service")
         resources = service_resources(service, self._shared) if service.tag == "service" else [(service, service)]
-        names = [self._add_primitive(service, group_id, element, definition) for element, definition in resources]
-        group = self._builder.wrap(names, "group", group_id, service.line)
+        added = {self._add_primitive(service, group_id, *resource): resource[0] for resource in resources}
+        mirrors = {name: self._add_drbd_clone(name, added[name].line) for name in added if added[name].tag == "drbd"}
+        group = self._builder.wrap([name for name in added if name not in mirrors], "group", group_id, service.line)
         if group is None:
             return
+        for name, clone in mirrors.items():
+            constraint, line = self._builder.constraint, added[name].line
+            primary = {"with_rsc": clone, "with_rsc_role": "Promoted"}
+            constraint("rsc_colocation", f"{clone}-with", line, rsc=group_id, score="INFINITY", **primary)
+            promotion = {"first": clone, "first_action": "promote"}
+            constraint("rsc_order", f"{clone}-first", line, then=group_id, then_action="start", **promotion)
         add_pairs(group, "meta_attributes", _meta_attributes(service, domain), service.line)
         if domain is not None:
             self._add_locations(group_id, domain)
@@ -209,6 +217,13 @@ class CibTranslation:
                 then=group_id,
                 first=_cib_id(service.get("depend").rpartition(":")[2]),
             )
+
+    def _add_drbd_clone(self, name: str, line: int) -> str:
+        """Put the primitive ``name`` into a promotable clone, which ocf:linbit:drbd needs, and return that one's id."""
+        clone = self._builder.wrap([name], "clone", f"{name}-clone", line)
+        assert clone is not None
+        add_pairs(clone, "meta_attributes", [("promotable", "true"), ("notify", "true"), ("clone-max", "2")], line)
+        return clone.get("id")
 
     def _add_primitive(self, service: Element, group_id: str, element: Element, definition: Element) -> str:
         """Add one resource of ``service``, and return its id."""
@@ -234,6 +249,9 @@ class CibTranslation:
         for action in ("start", "stop"):
             add_operation(primitive, [action, "interval=0s", "timeout=120s"], element.line)
         add_operation(primitive, ["monitor", f"interval={interval_s:g}s", "timeout=120s", *on_fail], element.line)
+        if definition.tag == "drbd":  # each role needs a monitor with an interval of its own
+            monitor = ["monitor", f"interval={(interval_s or 0) + 1:g}s", "role=Promoted", "timeout=120s", *on_fail]
+            add_operation(primitive, monitor, element.line)
         return primitive_id
 
     def _add_locations(self, group_id: str, domain: Element) -> None:
@@ -283,6 +301,8 @@ def _agent(resource: Element) -> dict[str, str]:
     if resource.tag == "script":
         script = resource.get("file", resource.get("name")).rpartition("/")[2]
         return {"class": "lsb", "type": re.sub(r"\.\w+$", "", script)}
+    if resource.tag == "drbd":
+        return {"class": "ocf", "provider": "linbit", "type": "drbd"}
     agent = _AGENTS.get(resource.tag)
     return {"class": "ocf", "provider": "heartbeat" if agent else "rgmanager", "type": agent or resource.tag}
 
@@ -294,6 +314,8 @@ def _parameters(resource: Element) -> list[tuple[str, str]]:
     parameters = {}
     if resource.tag == "lvm":
         parameters = {"volgrpname": resource.get("vg_name")}
+    elif resource.tag == "drbd":
+        parameters = {"drbd_resource": resource.get("resource")}
     elif resource.tag in ("fs", "netfs", "clusterfs"):
         parameters = {
             "device": resource.get("device") or f"{resource.get('host')}:{resource.get('export')}",
