@@ -41,18 +41,20 @@ def test_two_node_where_votequorum_ignores_it(nodes, listed, more, policy, wait,
     assert topology.stack.quorum.wait_for_all is wait
 
 
-@pytest.mark.xfail(strict=True, reason="a ring that only an interface section names is not built")
-def test_corosync_2_interfaces_supplement_the_nodelist():
+@pytest.mark.parametrize(
+    ("totem", "count"), [("rrp_mode: passive", 2), ("rrp_mode: passive\n transport: knet", 1), ("version: 2", 1)]
+)
+def test_corosync_2_interfaces_supplement_the_nodelist(totem, count):
     rings = "".join(f"interface {{\n ringnumber: {number}\n bindnetaddr: 10.{number}.0.0\n}}\n" for number in (0, 1))
     topology, _ = adopted(
         source("cib", CIB.format("".join(NODES[:2]))),
         source(
             "corosync.conf",
-            f"totem {{\n token: 3000\n rrp_mode: passive\n{rings}}}\nnodelist {{\nnode {{\n ring0_addr: "
+            f"totem {{\n token: 3000\n {totem}\n{rings}}}\nnodelist {{\nnode {{\n ring0_addr: "
             "alpha\n}\nnode {\n ring0_addr: beta\n}\n}\n",
         ),
     )
-    assert len(topology.networks_with("heartbeat")) == 2
+    assert len(topology.networks_with("heartbeat")) == count
 
 
 def test_keywords_are_case_insensitive_and_names_are_kept():

@@ -11,7 +11,7 @@ from collections.abc import Iterator
 from fenceline.config.adopt.dispositions import Dispositions
 from fenceline.config.adopt.network_layout import QUORUM_HOST, Layout
 from fenceline.config.formats.blocks import Directive
-from fenceline.config.source.source_config import BlockFile
+from fenceline.config.source.source_config import BlockFile, multicast_rings
 from fenceline.model.addressing import address
 from fenceline.model.topology import Topology
 
@@ -83,7 +83,9 @@ def _block_lines(
     if block.name == "node":
         member = layout.machine_of(block)
         if member is not None:
-            yield from (f"{indent}    {line}" for line in _missing_node_settings(block, member, layout))
+            rings = topology.networks_with("heartbeat")[: multicast_rings(corosync)]
+            addresses = [str(address(topology, member, ring)) for ring in rings]
+            yield from (f"{indent}    {line}" for line in _missing_node_settings(block, member, layout, addresses))
     for directive in block.body or ():
         if directive.name == "interface" and not has_nodelist:
             dispositions.record(corosync.at(directive), "stood in", "becomes a knet link in the same network")
@@ -136,10 +138,11 @@ def _block_lines(
     yield f"{indent}}}"
 
 
-def _missing_node_settings(node: Directive, member: str, layout: Layout) -> Iterator[str]:
-    """Yield the name and the node id of ``member``, unless its ``node`` block sets them."""
+def _missing_node_settings(node: Directive, member: str, layout: Layout, addresses: list[str]) -> Iterator[str]:
+    """Yield the name, the node id and the ``addresses`` of ``member``, unless its ``node`` block sets them."""
     keys = {directive.name.rstrip(":") for directive in node.body or ()}
     if "name" not in keys:
         yield f"name: {member}"
     if "nodeid" not in keys:
         yield f"nodeid: {layout.node_ids[member]}"
+    yield from (f"ring{index}_addr: {link}" for index, link in enumerate(addresses) if f"ring{index}_addr" not in keys)

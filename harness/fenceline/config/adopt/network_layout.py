@@ -18,7 +18,7 @@ from fenceline.config.formats.cib.view import Cib, Primitive
 from fenceline.config.formats.names import identifier
 from fenceline.config.source.agent_catalog import ADDRESS_AGENTS, CLOUD_ADDRESS_AGENTS
 from fenceline.config.source.fence_devices import ADDRESS_PARAMETERS, IPMI_AGENTS
-from fenceline.config.source.source_config import SourceConfig, interfaces_of
+from fenceline.config.source.source_config import SourceConfig, interfaces_of, multicast_rings
 from fenceline.core.errors import FencelineError
 from fenceline.model.units import format_duration
 
@@ -163,14 +163,16 @@ class Layout:
             ):
                 network = None
             rings.append((network, addresses if network else {}))
+        for network, addresses in self._interface_rings()[len(rings) : multicast_rings(self._config.corosync)]:
+            rings.append((None, {}) if any(network == other for other, _ in rings) else (network, addresses))
         return rings
 
     def _interface_rings(self) -> list[tuple[ipaddress.IPv4Network | None, dict[str, ipaddress.IPv4Address]]]:
-        """Return the links of a corosync.conf that has no nodelist, from the networks of its interfaces."""
+        """Return the links that the networks of corosync.conf's interfaces stand for."""
         corosync = self._config.corosync
         rings: list[tuple[ipaddress.IPv4Network | None, dict[str, ipaddress.IPv4Address]]] = []
         if corosync:
-            for interface in interfaces_of(corosync):
+            for interface in sorted(interfaces_of(corosync), key=lambda interface: _value(interface, "ringnumber")):
                 address = _ipv4(_value(interface, "bindnetaddr"))
                 network = _network(address) if address else None
                 if network is None or not network.is_private or any(network == other for other, _ in rings):

@@ -222,6 +222,16 @@ def interfaces_of(corosync: BlockFile) -> list[Directive]:
     return [interface for block in corosync.root.all("totem") for interface in block.all("interface")]
 
 
+def multicast_rings(corosync: BlockFile | None) -> int:
+    """Return the number of Corosync 2's redundant rings over multicast, which need no addresses in the nodelist."""
+    if corosync is None:
+        return 0
+    mode, transport = (corosync.last("totem", key) for key in ("rrp_mode", "transport"))
+    if mode is None or mode.value == "none" or (transport is not None and transport.value != "udp"):
+        return 0
+    return sum(each.name.rstrip(":") == "bindnetaddr" for ring in interfaces_of(corosync) for each in ring.body or ())
+
+
 def _statements(source: Source) -> dict[str, str]:
     """Return {location of a line: the statement that it belongs to}. A statement may be continued over lines."""
     starts = dict(logical_lines(source))

@@ -13,7 +13,7 @@ from fenceline.config.lint.diagnostic import (
     rule,
 )
 from fenceline.config.source.line_files import LocatedValue
-from fenceline.config.source.source_config import BlockFile, SourceConfig, nodes_of
+from fenceline.config.source.source_config import BlockFile, SourceConfig, multicast_rings, nodes_of
 
 #: The default token timeout since Corosync 3.1.
 DEFAULT_TOKEN_MS = 3000
@@ -216,7 +216,7 @@ def _expected_votes_message(expected: int, votes: int) -> str:
 def check_single_link(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """Corosync has only one link, so a single cable or switch failure partitions the cluster."""
     corosync = config.corosync
-    if corosync is None:
+    if corosync is None or multicast_rings(corosync) > 1:
         return
     nodes = nodes_of(corosync)
     if len(nodes) > 1 and not any(
