@@ -54,7 +54,6 @@ empty-master:
   names: ["appendonly no"]
 queued-start:
   names: ["cmdb-checkin"]
-  xfail: "the opening does not name the unit for which a start job waited"
 missing-unfence-handler:
   names: ["returned 127 on elm", "crm-unfence-peer.sh"]
 wrong-unicast-peer:
@@ -130,7 +129,6 @@ initiator-not-at-boot:
   names: ["Pacemaker did not start", "Failed to open"]
 redis-conf-not-writable:
   names: ["CONFIG REWRITE failed"]
-  xfail: "the cause describes the first, healthy failover"
 secondary-address-lost:
   names: ["192.168.71.201"]
 address-before-export:

@@ -13,6 +13,7 @@ failover-retry: &retry
   - {stack.failover_timeout: at most 10s}
 not-elected: *retry
 tilt: {}
+role-not-saved: {}
 writes-refused:
   is_symptom: true
   try:

@@ -6,7 +6,7 @@ from collections.abc import Iterator
 
 from fenceline.core.clock import SECOND
 from fenceline.diagnosis.base import Cause, Diagnosis, Wait, listed
-from fenceline.diagnosis.failure import cited, shortened
+from fenceline.diagnosis.failure import REPORT_DELAY_NS, cited, shortened
 from fenceline.diagnosis.observed_causes import unflushed
 from fenceline.judge.timeline.history import first, first_ns
 from fenceline.judge.timeline.intervals import FOREVER, Span
@@ -123,7 +123,14 @@ class SentinelDiagnosis(Diagnosis):
         return cited(first(line for line in lines if line.source != "sentinel"))
 
     def why_interrupted(self) -> Iterator[Cause]:
-        for line in self.failure.logged(r"^\+odown master"):
+        failure = self.failure
+        owner = failure.owner_at(failure.start_ns - REPORT_DELAY_NS)
+        for line in failure.logged("^CONFIG REWRITE failed", owner):
+            restart_ns = first_ns(failure.logged("Redis is starting", owner, Span(line.t_ns)))
+            if first_ns(failure.logged("^Connecting to MASTER", owner, Span(restart_ns))) < failure.start_ns:
+                text = f"the master {owner} restarted as a replica, because it had not saved its role{cited(line)}"
+                yield Cause("role-not-saved", text)
+        for line in reversed(failure.logged(r"^\+odown master")):  # an earlier failover may have been justified
             text = f"the Sentinels found the master down{self.since_fault(line.t_ns)}, and replaced it"
             is_alone = line.line.endswith("1/1")
             yield Cause(

@@ -120,6 +120,10 @@ class ServiceResources:
         parameters = self._cib.parameters(resource)
         named = {name: value for name, value in parameters.items() if len(value) > 3 and value in result + said}
         settings = self._durations(span, event) if action == "stop" else ""
+        if action == "start" and "inactive" in result:  # Pacemaker takes a start job that is still queued for a failure
+            unit = re.escape(self._cib.agent_type(resource).removesuffix(".service"))
+            order = rf"Before=(?:.* )?{unit}\.service"
+            settings = listed(*map(str, self._failure.settings.all("/systemd/", order, event.on)))
         return Cause(
             self._name("operation-failed", event),
             f'{text}returned "{result}"{said}',
