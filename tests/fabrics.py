@@ -9,11 +9,10 @@ import secrets
 import shutil
 import struct
 from collections.abc import Iterator
-from pathlib import Path
 
 import pytest
 
-from fenceline.journal.journal import Journal
+from fenceline.journal.journal import open_journal
 from fenceline.machines.network.fabric import Fabric
 from fenceline.model.topology import Topology
 
@@ -30,16 +29,14 @@ def skip_unless(*tools: str) -> None:
 
 
 @contextlib.contextmanager
-def real_fabric(topology: Topology, folder: Path) -> Iterator[Fabric]:
-    """Create the fabric of ``topology`` with its journal in ``folder``, and remove it afterwards."""
-    journal = Journal(folder / "journal.jsonl")
-    fabric = Fabric(f"t{secrets.token_hex(3)}", topology, journal)
-    try:
+def real_fabric(topology: Topology) -> Iterator[Fabric]:
+    """Create the fabric of ``topology``, and remove it afterwards. `fenceline reap` does that if the test is killed."""
+    identity = f"t{secrets.token_hex(3)}"
+    with contextlib.ExitStack() as undo:
+        fabric = Fabric(identity, topology, open_journal(identity, undo))
+        undo.callback(fabric.close)
         fabric.create()
         yield fabric
-    finally:
-        fabric.close()
-        journal.close(remove=True)
 
 
 def open_tap(fabric: Fabric, node: str, network: str) -> int:

@@ -44,9 +44,9 @@ def net(tmp_path_factory):
         yield from _net(tmp_path_factory)
 
 
-def _net(tmp_path_factory):
+def _net():
     topology = load_topology("web-iscsi-3")
-    with real_fabric(topology, tmp_path_factory.mktemp("journal")) as fabric:
+    with real_fabric(topology) as fabric:
         heartbeat_networks = topology.networks_with("heartbeat")
         guests = {
             (node, network): TapGuest(fabric, node, network, network in heartbeat_networks)

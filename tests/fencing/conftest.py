@@ -96,12 +96,12 @@ class Bench:
 
 
 @pytest.fixture(scope="module")
-def shared_bench(tmp_path_factory):
+def shared_bench():
     skip_unless("ip", "ipmitool")
     topology = load_topology(TOPOLOGY).model_copy(update={"hardware": "virtual-machine"})  # it cuts at once
     log = EventLog()
     machines = {node: FakeMachine(node) for node in topology.cluster_nodes}
-    with real_fabric(topology, tmp_path_factory.mktemp("journal")) as fabric:
+    with real_fabric(topology) as fabric:
         rack = BmcRack(fabric, topology, log, "secret", machines)
         try:
             yield Bench(fabric, topology, rack, log, machines)

@@ -61,12 +61,12 @@ class Units(Bench):
 
 
 @pytest.fixture
-def bench(tmp_path):
+def bench():
     skip_unless("ip")
     topology = load_topology("web-iscsi-levels")
     log = EventLog()
     machines = {node: FakeMachine(node) for node in topology.cluster_nodes}
-    with real_fabric(topology, tmp_path) as fabric:
+    with real_fabric(topology) as fabric:
         units = PduRack(fabric, topology, log, "secret", machines.__getitem__)
         rack = BmcRack(fabric, topology, log, "secret", machines, has_supply=units.has_supply)
         pdu_bench = Units(fabric, topology, rack, log, machines)

@@ -43,9 +43,9 @@ def spec(folder: Path, fabric) -> MachineSpec:
 
 
 @pytest.fixture(scope="module")
-def fabric(tmp_path_factory):
+def fabric():
     skip_unless("ip", "nft")
-    with real_fabric(load_topology("web-iscsi"), tmp_path_factory.mktemp("fabric")) as private_fabric:
+    with real_fabric(load_topology("web-iscsi")) as private_fabric:
         yield private_fabric
 
 
@@ -66,7 +66,7 @@ def libvirt_rig(tmp_path_factory):
     patch = pytest.MonkeyPatch()
     patch.setattr(libvirt_driver, "kvm_usable", lambda image: (DOMAIN_TYPE == "kvm", ""))
     patch.setenv("FENCELINE_CACHE", str(folder / "cache"))  # as on a host where libvirt has never probed QEMU
-    with real_fabric(load_topology("web-iscsi"), folder) as fabric:
+    with real_fabric(load_topology("web-iscsi")) as fabric:
         shared.fabric = fabric
         context = DriverContext(image, fabric, fabric._journal, lambda *event: shared.listen(*event), folder)
         driver = libvirt_driver.LibvirtDriver(context)

@@ -59,7 +59,7 @@ def test_a_stuck_capture_is_reported_and_the_others_are_stopped(monkeypatch):
 def test_packets_of_the_service_network(tmp_path):
     topology = logs.topology()
     # a bridge without a plugged cable has no carrier, and sends nothing once the kernel has noticed
-    with real_fabric(topology, tmp_path) as fabric, plugged(fabric, topology.cluster_nodes[0], "service"):
+    with real_fabric(topology) as fabric, plugged(fabric, topology.cluster_nodes[0], "service"):
         capture = Capture(fabric, topology)
         try:
             assert capture.start(tmp_path / "captures")

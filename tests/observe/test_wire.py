@@ -117,9 +117,9 @@ def test_kernel_stamps_become_monotonic():
 
 
 @pytest.fixture
-def fabric(tmp_path):
+def fabric():
     skip_unless("ip")
-    with real_fabric(load_topology(TOPOLOGY), tmp_path) as created:
+    with real_fabric(load_topology(TOPOLOGY)) as created:
         yield created
 
 

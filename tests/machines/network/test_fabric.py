@@ -59,8 +59,8 @@ def topology():
 
 
 @pytest.fixture(scope="module")
-def fabric(topology, tmp_path_factory):
-    with real_fabric(topology, tmp_path_factory.mktemp("journal")) as created:
+def fabric(topology):
+    with real_fabric(topology) as created:
         yield created
 
 
@@ -188,9 +188,9 @@ def test_the_fabric_has_no_route_to_the_outside(fabric):
         sock.connect(("192.0.2.1", 53))
 
 
-def test_the_host_is_not_touched(tmp_path, topology):
+def test_the_host_is_not_touched(topology):
     before = host_view()
-    with real_fabric(topology, tmp_path) as created:
+    with real_fabric(topology) as created:
         created.set_link("rs-01", "heartbeat", up=False)
         during = host_view()
     assert before == during == host_view()
@@ -403,7 +403,6 @@ def test_packet_sockets_are_made_in_one_place():
     ]
 
 
-@pytest.mark.xfail(strict=True, raises=AssertionError, reason="its journal is in the test's temporary folder")
-def test_reap_can_find_the_fabric_of_a_test_that_is_killed(tmp_path):
-    with real_fabric(load_topology("web-iscsi"), tmp_path) as fabric:
+def test_reap_can_find_the_fabric_of_a_test_that_is_killed():
+    with real_fabric(load_topology("web-iscsi")) as fabric:
         assert any(fabric.namespace in path.read_text() for path in (state_dir() / "journal").glob("*.jsonl"))

@@ -47,10 +47,10 @@ class Card:
 
 
 @pytest.fixture
-def rig(tmp_path):
+def rig():
     """(router, its sender, the two cards by name)."""
     skip_unless("ip")
-    with real_fabric(load_topology(TOPOLOGY), tmp_path) as fabric, contextlib.ExitStack() as stack:
+    with real_fabric(load_topology(TOPOLOGY)) as fabric, contextlib.ExitStack() as stack:
         cards = {node: Card(fabric, node, stack.enter_context(plugged(fabric, node, "service"))) for node in (A, B)}
         router = StickyRouter(fabric)
         stack.callback(router.close)
@@ -106,9 +106,9 @@ def test_a_flush_causes_one_new_request(rig):
     assert send_until(sender, cards, lambda: cards[B].datagrams >= 2)
 
 
-def test_nothing_is_left(tmp_path):
+def test_nothing_is_left():
     skip_unless("ip")
-    with real_fabric(load_topology(TOPOLOGY), tmp_path) as fabric:
+    with real_fabric(load_topology(TOPOLOGY)) as fabric:
         router = StickyRouter(fabric)
         router.create()
         assert "uplink0" in fabric.run(["ip", "-o", "link"])
