@@ -193,7 +193,8 @@ def has_recovered(context: ScenarioContext, seconds: str) -> None:
 @when("the cluster has recovered")
 @when(phrase(r"the cluster has recovered within <seconds>"))
 def recovery_awaited(context: ScenarioContext, seconds: str | None = None) -> None:
-    """Wait for the recovery from the last action. Later Then steps still cover the earlier When steps.
+    """Wait for the recovery from the last action. Later deadlines count from the next action, but
+    what must never happen still covers the earlier ones.
 
     Without a deadline, the machines get as long as they had to boot and form the cluster.
     """

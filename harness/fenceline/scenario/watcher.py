@@ -30,6 +30,8 @@ _PAUSE_S = 0.25
 _BACKOFF, _SAMPLE_BACKOFF = 0.15, 0.03
 #: The current write may time out, and so may the next one.
 _RESULT_TIMEOUT_S = 3 * APPEND_TIMEOUT_S
+#: The phase that all expectations with a deadline are part of.
+_DEADLINES = "all deadlines"
 
 #: Returns what is wrong, or "" if nothing is. It may instead return the event that shows since when all is well.
 Sampler = Callable[[], str | Event]
@@ -61,8 +63,12 @@ class Watcher:
         # All samples have the same predicate.
         self._subject = arguments.get("what", f"{predicate}: {service}")
         # That a service has not reacted says nothing about the cluster's other reactions, such as a fencing.
-        phases = service or context.service, f"{service} undisturbed"
-        phase = "" if predicate == "recovered" else service if self._predicate.mode is Mode.EVENTUALLY else phases[1]
+        phases = [service or context.service, f"{service} undisturbed"]
+        phase = service if self._predicate.mode is Mode.EVENTUALLY else phases[1]
+        if predicate == "recovered":  # a When step that waits for it must hide nothing from a later "never"
+            phase = _DEADLINES if context.windows.is_acting else ""
+        if self._has_deadline:
+            phases.append(_DEADLINES)
         self._phase = phase if self._predicate.ends_phase else None
         is_state = self._predicate.watch is not Watch.NO_LONGER
         self._expectation = Expectation(

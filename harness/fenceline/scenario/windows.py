@@ -1,8 +1,9 @@
 """Where the window of an expectation starts.
 
 It starts at the first action since a Then step last expected a running service, a recovery, or the same thing as now.
-Only a deadline for a state starts at a later healing. The scenario can name another step. Other Then steps, waits,
-commands alone, scheduled steps, the end of a timed fault and the cluster's behaviour have no part in this.
+Only deadlines start later: after a When step has awaited a recovery, and for a state at a later healing. The scenario
+can name another step. Other Then steps, waits, commands alone, scheduled steps, the end of a timed fault and the
+cluster's behaviour have no part in this.
 """
 
 from __future__ import annotations
@@ -114,6 +115,11 @@ class Windows:
     def is_setting_up(self) -> bool:
         """Whether the current step is a Given step."""
         return self._kind == "given"
+
+    @property
+    def is_acting(self) -> bool:
+        """Whether the current step is a Given or When step."""
+        return self._kind in ("given", "when")
 
     @property
     def last_action(self) -> Action:
