@@ -10,7 +10,13 @@ import textwrap
 import pytest
 from pytest_bdd.feature import get_feature
 
-from fenceline.scenario.feature_checks import feature_problems, step_problems, tag_problems, title_problems
+from fenceline.scenario.feature_checks import (
+    description_problems,
+    feature_problems,
+    step_problems,
+    tag_problems,
+    title_problems,
+)
 from tests.plugin_helpers import session
 
 UP = 'Given the topology "web-iscsi" is up and "web" is answering'
@@ -24,7 +30,12 @@ def check(tmp_path):
         path = tmp_path / "x.feature"
         path.write_text(textwrap.dedent(text).lstrip())
         feature = get_feature(str(tmp_path), path.name)
-        problems = [*title_problems(path), *tag_problems(path, feature), *step_problems(path, feature)]
+        problems = [
+            *title_problems(path),
+            *tag_problems(path, feature),
+            *description_problems(path, feature),
+            *step_problems(path, feature),
+        ]
         assert all(problem.startswith(f"{path}:") for problem in problems)
         return [problem.removeprefix(f"{path}:").partition("\n")[0] for problem in problems]
 
@@ -43,6 +54,39 @@ def test_a_valid_feature(check):
     """)
         == []
     )
+
+
+@pytest.mark.parametrize(
+    "line",
+    [
+        "when I power off rs-01",
+        "Wehn I power off rs-01",
+        "When: I power off the standby",
+        "I power off the active node",
+        "given the fencing device of rs-01 does not answer",
+    ],
+)
+def test_a_step_that_gherkin_takes_for_a_description_is_refused(check, line):
+    text = f"Feature: F\nBackground:\n{UP}\nScenario: S\nSome prose.\n{line}\nThen nobody is fenced\n"
+    assert check(text) == [f"6: this step would not run, because it is part of a description: {line}"]
+
+
+def test_a_scenario_with_a_misspelt_header_does_not_vanish(check):
+    scenario = f"{UP}\nThen nobody is fenced\n"
+    [problem] = check(f"Feature: F\nSenario: one\n{scenario}Scenario: two\n{scenario}")
+    assert problem.startswith("3: this step would not run")
+
+
+def test_prose_may_describe_a_scenario(check):
+    prose = "The service fails over.\nwhen two nodes disagree, one must win\n"
+    assert not check(f"Feature: F\n{prose}Scenario: S\n{prose}{UP}\nThen nobody is fenced\n")
+
+
+def test_a_doc_string_or_table_that_no_step_reads_is_refused(check):
+    changes = '"""\nfencing: {method: none}\n"""'
+    first, second = check(f"Feature: F\nScenario: S\n{UP}\n{changes}\nThen nobody is fenced\n| rs-01 |\n")
+    assert first.startswith('3: this step would ignore its doc string, so end the step with ", with"')
+    assert second.startswith("7: this step would ignore its data table")
 
 
 def test_an_invalid_repeat_count(check):

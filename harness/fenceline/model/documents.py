@@ -89,27 +89,51 @@ class _LimitError(yaml.MarkedYAMLError):
     """A document exceeds a limit."""
 
 
-def _load(text: str, loader: type) -> Any:
+def _check_keys(node: yaml.Node) -> None:
+    """Refuse a key that a mapping has twice. YAML forbids that, but PyYAML silently takes the last value."""
+    if isinstance(node, yaml.SequenceNode):
+        for item in node.value:
+            _check_keys(item)
+    elif isinstance(node, yaml.MappingNode):
+        lines: dict[str, int] = {}
+        for key, value in node.value:
+            if isinstance(key, yaml.ScalarNode):
+                if key.value in lines:
+                    problem = f"the key {key.value!r} is in line {lines[key.value]} too: remove or merge one of them"
+                    raise yaml.MarkedYAMLError(problem=problem, problem_mark=key.start_mark)
+                lines[key.value] = key.start_mark.line + 1
+            _check_keys(value)
+
+
+def _load(text: str, loader_type: type[yaml.SafeLoader], may_repeat_keys: bool) -> Any:
     try:
-        _check_extent(text, loader)
-        return yaml.load(text, Loader=loader)
+        _check_extent(text, loader_type)
+        loader = loader_type(text)
+        if (root := loader.get_single_node()) is None:
+            return None
+        if not may_repeat_keys:
+            _check_keys(root)
+        construct: Callable[[yaml.Node], Any] = loader.construct_document  # the stubs leave it untyped
+        return construct(root)
     except (ValueError, LookupError, AttributeError, OverflowError) as error:
         # PyYAML raises these for values such as the date 2026-13-01, or `!!int x`.
         raise yaml.MarkedYAMLError(problem=f"a value does not fit its type ({error}): put it in quotes") from error
 
 
-def parse_yaml(text: str) -> Any:
+def parse_yaml(text: str, *, may_repeat_keys: bool = False) -> Any:
     """Return the value of the YAML document ``text``.
+
+    ``may_repeat_keys`` is for the files of other programs, which take the last value of a repeated key.
 
     Raises:
         yaml.YAMLError: If it is not YAML, or exceeds ``MAX_DEPTH``, ``MAX_VALUES`` or ``MAX_DOCUMENT_BYTES``.
     """
     try:
-        return _load(text, _LOADER)
+        return _load(text, _LOADER, may_repeat_keys)
     except _LimitError:
         raise
     except yaml.YAMLError:
-        return _load(text, _VERBOSE_LOADER)
+        return _load(text, _VERBOSE_LOADER, may_repeat_keys)
 
 
 def parse_json(text: str | bytes) -> Any:

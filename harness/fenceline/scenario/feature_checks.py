@@ -5,6 +5,9 @@ In this module a ``definition`` is pytest-bdd's ``StepFunctionContext``.
 
 from __future__ import annotations
 
+import contextlib
+import difflib
+import inspect
 import re
 from collections.abc import Iterator, Sequence
 from pathlib import Path
@@ -20,10 +23,12 @@ from fenceline.scenario.gates import Gate
 from fenceline.scenario.grammar.reader import Reading, StepReader, UnreadableStep
 from fenceline.scenario.grammar.tokens import Names
 from fenceline.scenario.names import REPEAT, REPEAT_TAG, is_fenceline_step, slug
-from fenceline.scenario.step_requirements import capability_problems, reader_for, readings_of
+from fenceline.scenario.step_requirements import capability_problems, given_topology, reader_for, readings_of
 
 if TYPE_CHECKING:
     from fenceline.scenario.context import ScenarioContext
+
+_KEYWORDS = ("given", "when", "then", "and", "but")
 
 
 def step_definitions() -> list[Any]:
@@ -62,7 +67,12 @@ def feature_problems(path: Path, feature: Any, project_folders: Sequence[Path]) 
     ``project_folders`` are the project's topology folders.
     """
     definitions = step_definitions()
-    problems = [*title_problems(path), *tag_problems(path, feature), *step_problems(path, feature, project_folders)]
+    problems = [
+        *title_problems(path),
+        *tag_problems(path, feature),
+        *description_problems(path, feature, project_folders),
+        *step_problems(path, feature, project_folders),
+    ]
     return problems or list(capability_problems(path, feature, definitions, project_folders))
 
 
@@ -87,6 +97,44 @@ def tag_problems(path: Path, feature: Feature) -> Iterator[str]:
                 yield f"{path}:{template.line_number}: @{tag} has no valid count; write @{REPEAT}(5): {template.name}"
             elif re.match(r"[pP](?:[\d.]+[(=<:-]|[5-9]\d$)", tag) and Gate.parse(tag) is None:
                 yield f"{path}:{template.line_number}: @{tag} is no valid gate; write @p95(10s): {template.name}"
+
+
+def description_problems(path: Path, feature: Feature, project_folders: Sequence[Path] = ()) -> Iterator[str]:
+    """Yield a message for each step that Gherkin takes for a description, because its keyword or header is wrong."""
+    definitions, lines = step_definitions(), path.read_text(encoding="utf-8").splitlines()
+    templates = list(feature.scenarios.values())
+    # Names in a step can only be read with a topology. That of the next scenario is the best guess.
+    for start, description in _descriptions(path):
+        steps = next((each.steps for each in templates if each.line_number >= start), [])
+        reader = reader_for(steps, definitions, project_folders)
+        for line in filter(None, map(str.strip, description.splitlines())):
+            if _is_meant_as_step(line, reader):
+                number = next(number for number, text in enumerate(lines[start:], start + 1) if text.strip() == line)
+                yield (
+                    f"{path}:{number}: this step would not run, because it is part of a description: {line}\n"
+                    '    begin it with Given, When, Then or And, below a line "Scenario: TITLE"; or make it a # comment'
+                )
+                break
+
+
+def _descriptions(path: Path) -> Iterator[tuple[int, str]]:
+    """Yield (line of the header, description) for the feature and each of its rules, backgrounds and scenarios."""
+    sections: list[Any] = [get_gherkin_document(str(path), "utf-8").feature]
+    while sections:
+        section = sections.pop(0)
+        sections += [child.rule or child.background or child.scenario for child in getattr(section, "children", ())]
+        if section and section.description:
+            yield section.location.line, section.description
+
+
+def _is_meant_as_step(line: str, reader: StepReader) -> bool:
+    keyword, _, text = line.partition(" ")
+    word = keyword.lower().rstrip(":")
+    is_keyword = word != "the" and bool(difflib.get_close_matches(word, _KEYWORDS, cutoff=0.7))
+    with contextlib.suppress(TopologyError):  # it is reported for its scenario
+        # Prose often reads like an assertion, so only an action counts without any keyword.
+        return reader.knows("when", line) or (is_keyword and any(reader.knows(kind, text) for kind in _KEYWORDS[:3]))
+    return False
 
 
 def readable_pattern(pattern: str) -> str:
@@ -126,9 +174,19 @@ def step_problems(path: Path, feature: Feature, project_folders: Sequence[Path] 
             reader = reader_for(steps, definitions, project_folders)
             for step in steps:
                 try:
-                    list(readings_of([step], reader))
+                    *_, (_, reading) = readings_of([step], reader)
+                    problems += (f"{path}:{step.line_number}: {text}" for text in _unread_arguments(step, reading))
                 except UnreadableStep as error:
                     problems.append(f"{path}:{step.line_number}: {error.message}")
                 except TopologyError as error:
                     problems.append(f"{path}:{template.line_number}: {error}")
         yield from dict.fromkeys(problems)  # a step without placeholders is the same in every row
+
+
+def _unread_arguments(step: Any, reading: Reading) -> Iterator[str]:
+    """Yield a message if ``step`` has a doc string or a data table that its definition would ignore."""
+    parameters = inspect.signature(reading.definition.step_func).parameters
+    for name, noun in (("docstring", "doc string"), ("datatable", "data table")):
+        if getattr(step, name) is not None and name not in parameters and is_fenceline_step(reading.definition):
+            remedy = 'end the step with ", with"' if name == "docstring" and given_topology([step]) else "remove it"
+            yield f"this step would ignore its {noun}, so {remedy}: {step.keyword} {step.name}"

@@ -27,7 +27,7 @@ def parse_patroni(source: Source) -> dict[str, Any]:
         FencelineError: If it is not a YAML mapping.
     """
     try:
-        document = parse_yaml(source.text)
+        document = parse_yaml(source.text, may_repeat_keys=True)
     except (yaml.YAMLError, ValueError) as error:
         mark = getattr(error, "problem_mark", None)
         location = source.at(mark.line + 1 if mark else 0)

@@ -163,6 +163,10 @@ class StepReader:
             for form in forms_of(_pattern(definition.parser))
         ]
 
+    def knows(self, kind: str, text: str) -> bool:
+        """Return whether ``text`` means at least one step of ``kind``."""
+        return bool(self._readings(kind, text))
+
     def read(self, kind: str, text: str) -> Reading:
         """Return the meaning of a step of ``kind``: given, when or then.
 
