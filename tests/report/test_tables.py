@@ -159,6 +159,10 @@ def test_outages_during_healing_are_marked():
         ({}, ""),
         ({"redundancy": None}, ""),
         (
+            {"redundancy": {"seconds": 48.0, "plus_minus": 35.8, "restored_s": 60.0, "after_heal_s": 9.8}},
+            "the cluster lacked redundancy for between 12.2 s and 48.0 s",
+        ),
+        (
             {"redundancy": {"seconds": 31.2, "plus_minus": 0.04, "restored_s": 40.0, "after_heal_s": 9.8}},
             "the cluster lacked redundancy for 31.2 s ± 0.0 s, of which 9.8 s followed the last healing",
         ),

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import contextlib
 import itertools
+from types import SimpleNamespace
 
 import pytest
 
@@ -14,6 +15,7 @@ from fenceline.judge import History
 from fenceline.judge.expectations.decision import check_steps
 from fenceline.model.impact import Impact
 from fenceline.model.verdict import Verdict
+from fenceline.report.viewer.tracks import step_bars
 from fenceline.scenario.windows import Change
 
 _CHANGES = {"fault": Change.FAULT, "heal": Change.HEAL, "command": Change.COMMAND}
@@ -170,6 +172,28 @@ def test_what_must_never_happen_covers_all_of_a_named_step(context):
         assert context.windows.current().since_ns == pytest.approx(context.clock.ago(5), abs=1e7)
         with pytest.raises(CheckFailed, match="rs-01 was fenced"):
             Scenario(context).expect_not_fenced()
+
+
+def test_an_awaited_recovery_restarts_deadlines_but_hides_no_fencing(context):
+    scenario = Scenario(context, lambda: None)
+    run(context, "fault 1")
+    context.cluster.machines["rs-01"].reset("fence")
+    scenario.step("When the cluster has recovered")
+    run(context, "fault 2")
+    with pytest.raises(CheckFailed, match='rs-01 was fenced.*"fault 1"'):
+        scenario.step("Then nobody is fenced")
+    with pytest.raises(CheckFailed, match='not within 5 s of "fault 2"'):
+        scenario.step("Then the standby is fenced within 5 seconds")
+
+
+def test_the_report_marks_only_the_step_that_the_closed_log_fails(context):
+    scenario = Scenario(context, lambda: None)
+    run(context, "fault 1")
+    scenario.step("Then the standby is not fenced")
+    scenario.step("Then the active node is not fenced")
+    context.run.log.add(events.PoweredOff(t_ns=context.clock.ago(0.1), node="rs-01", why="fence"))
+    bars = step_bars(SimpleNamespace(history=History(context.run.log.events(), context.cluster.topology)))
+    assert [bar.label for bar in bars if bar.detail] == [f"{len(bars)}. Then the active node is not fenced"]
 
 
 def steps_result(context):

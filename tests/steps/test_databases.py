@@ -66,7 +66,7 @@ def test_a_replica_follows_when_it_returns_a_new_write_of_another_node(context, 
     operate("rs-01", "write", 3)
     operate("rs-02", "read", 1)
     operate("rs-02", "read", 2)
-    red(databases.follows, context, B, SOON, match="rs-02 returning a new write")
+    red(databases.follows, context, B, SOON, match="a new write of the primary, read on rs-02")
     operate("rs-02", "read", 3)
     green(databases.follows, context, B, "60")
 
@@ -76,7 +76,7 @@ def test_a_promoted_replica_follows_no_more(context, operate):
     operate("rs-02", "read", 1)
     context.clock.sleep(1)
     operate("rs-02", "write", 2)
-    red(databases.follows, context, B, "5", match="rs-02 returning a new write")
+    red(databases.follows, context, B, "5", match="a new write of the primary, read on rs-02")
 
 
 def test_rpo_at_most(judged):

@@ -30,8 +30,8 @@ def outage_text(outage: Outage) -> str:
         )
         return f"{when}{subject} did not come back: down for at least {outage.seconds:.2f} s{scale}{owners}"
     if isinstance(outage, Incident) and outage.uncharged_s > outage.plus_minus:
-        missing = f", plus up to {outage.uncharged_s:.1f} s of computing that the simulation left out"
-        return f"{when}{subject} was down for at least {outage.seconds:.2f} s{owners}{missing}"
+        missing = f", or up to {outage.uncharged_s:.1f} s longer on real CPUs"
+        return f"{when}{subject} was down for {outage.seconds:.2f} s{missing}{owners}"
     text = f"{when}{subject} was down for {outage.seconds:.2f} s ± {outage.plus_minus:.2f} s{scale}{owners}"
     if isinstance(outage, Incident) and outage.impaired_s > outage.seconds + outage.plus_minus:
         text += f", and degraded for {outage.impaired_s:.1f} s in all"

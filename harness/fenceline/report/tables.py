@@ -27,6 +27,8 @@ from fenceline.model.verdict import (
 from fenceline.report.stats import Duration
 
 TOLERANCE_S = 0.001  # the largest accepted difference between an outage and the sum of its phases
+#: A larger bound means that nobody checked the cluster for a while, and it only extends downwards.
+_MAX_REDUNDANCY_BOUND_S = 3.0
 TEXT_WIDTH = 110  # columns of the terminal's table
 
 
@@ -152,8 +154,10 @@ def redundancy_text(judgement: Judgement) -> str:
         return (
             f"the cluster lacked redundancy for at least {redundancy['seconds']:.1f} s, and was not seen to regain it"
         )
-    after_heal_s = redundancy.get("after_heal_s")
-    return f"the cluster lacked redundancy for {redundancy['seconds']:.1f} s ± {redundancy['plus_minus']:.1f} s" + (
+    longest_s, bound_s, after_heal_s = redundancy["seconds"], redundancy["plus_minus"], redundancy.get("after_heal_s")
+    if bound_s > _MAX_REDUNDANCY_BOUND_S:
+        return f"the cluster lacked redundancy for between {max(0, longest_s - bound_s):.1f} s and {longest_s:.1f} s"
+    return f"the cluster lacked redundancy for {longest_s:.1f} s ± {bound_s:.1f} s" + (
         f", of which {after_heal_s:.1f} s followed the last healing" if after_heal_s is not None else ""
     )
 

@@ -88,6 +88,7 @@ def _check(files: list[InputFile], ignored: set[str]) -> tuple[list[Diagnostic],
             error.config, DEFAULT_BUDGET_S, ignored | _undecidable_rules(error.config) | {BUDGET_RULE}
         ), warnings
     warnings += [f"{name}: not read: {reason}" for name, reason in config.skipped_files]
+    warnings += [f"{file.name}: no rule checks Patroni's settings; adopt runs them" for file in config.patroni]
     return run_rules(config, failover_budget(config).total, ignored), list(
         dict.fromkeys([*warnings, *map(str, config.unread)])
     )

@@ -79,7 +79,7 @@ def follows(history: History, window: Expectation, service: str, node: str) -> O
     reads = filter(
         is_event(RegisterResult, service=service, action="read", result="ok"), history.of(RegisterResult, node)
     )
-    what = f"{node} returning a new write of another node"
+    what = f"a new write of the primary, read on {node}"
     return Observation.of_first(what, (read for read in reads if read.value in values))
 
 
@@ -94,7 +94,8 @@ def _reads(history: History, window: Expectation, service: str) -> list[ReadBack
 @predicate("loses at most", Mode.ALWAYS, Watch.REST, Harm.DATA_LOSS, _RECORDS, reads_back=True)
 def loses_at_most(history: History, window: Expectation, service: str, count: int = 0) -> Observation:
     """At most `count` acknowledged records are lost, even if an RPO or DRBD's protocol allows more."""
-    what, reads = f"at most {count} records of {service} lost", _reads(history, window, service)
+    what = f"at most {count} records of {service} lost" if count else f"no record of {service} lost"
+    reads = _reads(history, window, service)
     seen = invariants.holds(history, window, "durability")
     if reads and len(lost := missing_from(history, reads[-1])) > count:
         detail = f"{len(lost)} acknowledged records of {service} are lost, at most {count} may be"

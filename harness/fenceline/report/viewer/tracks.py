@@ -10,10 +10,11 @@ from fenceline.diagnosis.links import timed_decisions
 from fenceline.diagnosis.merged_log import filled
 from fenceline.diagnosis.result_text import outage_text, violation_text, violations
 from fenceline.diagnosis.run_record import RunRecord
+from fenceline.judge.expectations.decision import outcomes
 from fenceline.judge.timeline.intervals import Span
 from fenceline.judge.timeline.registers import describe_operation
 from fenceline.model.event import Append, RegisterOperation, Reply, Request, Step
-from fenceline.model.verdict import Incident
+from fenceline.model.verdict import Incident, Verdict
 from fenceline.report.drawing import lanes, palette
 from fenceline.report.stats import Duration
 from fenceline.report.tables import detail_text
@@ -94,7 +95,8 @@ def step_bars(run: RunRecord) -> list[Bar]:
     """Return a bar for each step, with a ``detail`` unless it passed. The log is opened during the first step."""
     bars: list[Bar] = []
     start_ns = run.history.start_ns
-    problems = [problem for result in run.judgement.results if result.check == "steps" for problem in result.problems]
+    # The closed log may fail a step that had seen nothing wrong.
+    unmet = [(each, outcome) for each, outcome in outcomes(run.history) if outcome.verdict is not Verdict.PASS]
     for event in run.history.of(Step):
         status, error = event.status, event.error
         if status == "begin":
@@ -102,8 +104,11 @@ def step_bars(run: RunRecord) -> list[Bar]:
         else:
             number = str(len(bars) + 1)
             label = f"{number}. {filled('{text}', event)}"
-            # The closed log may fail a step that had seen nothing wrong.
-            late = (problem.message for problem in problems if start_ns < problem.start_ns <= event.t_ns)
+            late = (
+                outcome.message
+                for each, outcome in unmet
+                if each.text == event.text and start_ns <= each.begun_ns <= event.t_ns
+            )
             detail = next(late, "") if status == "passed" else f"{status}: {error}" if error else str(status)
             bars.append(Bar(start_ns, event.t_ns, label, _BAD if detail else _PLAIN, detail, number))
     return bars
