@@ -168,7 +168,7 @@ def step_problems(path: Path, feature: Feature, project_folders: Sequence[Path] 
     for template in feature.scenarios.values():
         if not template.steps:
             yield f"{path}:{template.line_number}: no steps, so nothing that could fail: {template.name}"
-        problems = []
+        problems: list[str] = []
         for row in [row for table in template.examples for row in table.as_contexts()] or [{}]:
             steps = template.render(row).steps
             reader = reader_for(steps, definitions, project_folders)
