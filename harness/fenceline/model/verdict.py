@@ -155,7 +155,7 @@ class Incident(Outage):
     """All that one fault, or several overlapping ones, did to ``service``. ``seconds`` is the failover time.
 
     Attributes:
-        outages: Its outages and degraded periods, disjoint and in order. Seconds, errors and phases are their sums.
+        outages: Its outages and degraded periods, disjoint and in order. Seconds and phases are their sums.
         faults: The titles of the faults, such as "hang on rs-01".
         read_s: The downtime of the reads alone, or None if no client read.
         write_s: The downtime of the writes alone, or None if no client wrote.

@@ -6,6 +6,7 @@ import pytest
 
 from fenceline.judge.timeline.downtime import downtime
 from fenceline.judge.timeline.history import History
+from fenceline.judge.timeline.incidents import incidents
 from fenceline.model.common_impacts import services_slowed
 from fenceline.model.impact import Impact
 from fenceline.model.verdict import Verdict
@@ -129,12 +130,30 @@ def test_every_twelfth_of_sparse_probes_failing_is_one_open_degraded_period():
     assert down.failed_share == pytest.approx(1 / 12, abs=0.01) and not down.is_over
 
 
-@pytest.mark.xfail(strict=True, raises=AssertionError, reason="UNKNOWN: the error bounds of many short periods add up")
-def test_a_flapping_link_that_certainly_exceeds_the_budget_fails():
-    """Every third gap is long enough to be an outage, and cuts the degraded period."""
+def flapping_link(until_step: int) -> Log:
+    """Return a log in which a link flaps from 6 s on. Every third gap is an outage, and cuts the degraded period."""
     log = Log().baseline().ready(1).fault(5, "a fault", A, impact=Impact(lost=frozenset({"real"})))
     for step in range(1200):
-        is_good = not 100 <= step < 720 or step % 10 >= (4 if step // 10 % 3 else 6)
+        is_good = not 100 <= step < until_step or step % 10 >= (4 if step // 10 % 3 else 6)
         log.request(1 + step / 20, 0.004, is_good, A if is_good else None)
-    result = log.end(61).check("failover budget")
+    return log.end(61)
+
+
+def test_a_flapping_link_that_certainly_exceeds_the_budget_fails():
+    result = flapping_link(720).check("failover budget")
     assert result.verdict is FAIL, result.reason
+
+
+@pytest.mark.parametrize(("until_step", "verdict"), [(480, PASS), (520, UNKNOWN)])
+def test_a_flapping_link_within_the_budget_does_not_fail(until_step, verdict):
+    """The second one fails requests for 9.8 s of a budget of 10 s, but each outage is measured too long."""
+    result = flapping_link(until_step).check("failover budget")
+    assert result.verdict is verdict, result.reason
+
+
+@pytest.mark.parametrize("until_step", [130, 400, 1000])
+def test_the_error_bound_of_a_flapping_link_covers_its_true_downtime(until_step):
+    log = flapping_link(until_step)
+    (incident,) = incidents(History(log.events, log.topology), "web")
+    true_s = (until_step - 100) / 30 * (6 + 4 + 4) / 20
+    assert abs(incident.seconds - true_s) <= incident.plus_minus

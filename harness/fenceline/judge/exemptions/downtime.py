@@ -10,7 +10,8 @@ from fenceline.judge.exemptions.scenario import split_expected
 from fenceline.judge.exemptions.slowdowns import slowdowns
 from fenceline.judge.timeline.history import History, once_per_run
 from fenceline.judge.timeline.intervals import IntervalSet, Span
-from fenceline.model.verdict import ExemptionUse, Incident
+from fenceline.judge.timeline.outages import total_error_s
+from fenceline.model.verdict import ExemptionUse, Incident, Outage
 
 
 @dataclass(frozen=True, slots=True)
@@ -45,7 +46,8 @@ def counted_downtime(
     """Subtract the exempt times from ``incident``: those that the log shows, or else only the ``granted`` ones."""
     outages, uses = split_expected(history, incident.outages)
     needs_more = incident.end_ns is None or incident.seconds > budget_s(history, incident)
-    spans, faults, error_s, undecided_s, is_growing = [], set(), 0.0, 0.0, False
+    spans, faults, undecided_s, is_growing = [], set(), 0.0, False
+    counted_outages: list[Outage] = []
     for outage in outages:
         span = history.span_of(outage)
         if granted is None:
@@ -59,7 +61,7 @@ def counted_downtime(
         counted = IntervalSet([span]) - exempt_times(own)
         uses += own
         spans += [part.scaled(outage.failed_share) for part in counted]
-        error_s += outage.plus_minus if counted else 0.0
+        counted_outages += [outage] if counted else []
         unconfirmed = counted & unconfirmed_obstacles(history, outage.service, span)
         undecided = counted & [*unconfirmed, *(part for slowdown in slowed for part in slowdown.undecided)]
         faults |= {"a fault that could not be confirmed"} if unconfirmed else set()
@@ -68,7 +70,7 @@ def counted_downtime(
         # A slow operation ends by itself, so the outage must be watched until it has.
         lasting = exempt_times(own if outage.failed_share < 1 else obstacles)
         is_growing = outage.end_ns is None and not lasting.holds_at(span.end_ns - 1)
-    return CountedDowntime(spans, error_s, uses, undecided_s, sorted(faults), is_growing)
+    return CountedDowntime(spans, total_error_s(counted_outages), uses, undecided_s, sorted(faults), is_growing)
 
 
 def budget_s(history: History, incident: Incident) -> float:

@@ -11,7 +11,8 @@ from fenceline.judge.timeline.fault_records import FaultRecord, fault_records
 from fenceline.judge.timeline.history import History, once_per_run
 from fenceline.judge.timeline.host_load import hidden_stalls, uncharged_s
 from fenceline.judge.timeline.intervals import FOREVER, IntervalSet, Span
-from fenceline.judge.timeline.outages import service_outages
+from fenceline.judge.timeline.outages import service_outages, total_error_s
+from fenceline.judge.timeline.phases import DEGRADED
 from fenceline.judge.timeline.requests import DIRECT, WRITES, requests_of
 from fenceline.model.impact import Impact
 from fenceline.model.survivability import coupled_services
@@ -72,7 +73,7 @@ def _incident(history: History, outages: tuple[Outage, ...], faults: list[FaultR
         first.start_ns,
         last.end_ns,
         seconds,
-        sum(outage.plus_minus for outage in outages),
+        total_error_s(outages),
         _summed_phases(outages),
         first.owner_before,
         last.owner_after,
@@ -91,7 +92,6 @@ def _summed_phases(outages: tuple[Outage, ...]) -> tuple[Phase, ...]:
     by_name: dict[str, list[Phase]] = defaultdict(list)
     for phase in (phase for outage in outages for phase in outage.phases):
         by_name[phase.name].append(phase)
-    return tuple(
-        Phase(name, sum(phase.seconds for phase in phases), sum(phase.plus_minus for phase in phases))
-        for name, phases in by_name.items()
-    )
+    errors_s = {name: sum(phase.plus_minus for phase in phases) for name, phases in by_name.items()}
+    errors_s[DEGRADED] = total_error_s([outage for outage in outages if outage.failed_share < 1])
+    return tuple(Phase(name, sum(each.seconds for each in phases), errors_s[name]) for name, phases in by_name.items())

@@ -2,6 +2,9 @@
 
 from __future__ import annotations
 
+from collections.abc import Sequence
+from math import hypot
+
 from fenceline.core.clock import SECOND
 from fenceline.judge.timeline.downtime import Downtime, downtime, gap_downtime
 from fenceline.judge.timeline.history import History, first_ns, once_per_run
@@ -76,6 +79,16 @@ def ownership_outages(history: History, service: str) -> list[Outage]:
         if span.length_ns and (is_hidden or not serves_clients(topology.services[service])):
             result.append(outage)
     return result
+
+
+def total_error_s(outages: Sequence[Outage]) -> float:
+    """Return the error bound of the summed downtime of ``outages``, in seconds.
+
+    Every outage can be measured too long, so their bounds add up. The bound of a degraded period is a sampling error,
+    and those add in quadrature. Otherwise one period would become less certain with each outage that cuts it.
+    """
+    sampling_s = hypot(*(outage.plus_minus for outage in outages if outage.failed_share < 1))
+    return sampling_s + sum(outage.plus_minus for outage in outages if outage.failed_share == 1)
 
 
 def _exceeds_client_outages(history: History, outage: Outage) -> bool:
