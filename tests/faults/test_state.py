@@ -349,12 +349,29 @@ def test_healed_cable_need_not_answer_while_its_interface_is_down(make):
     assert FabricCables("", "rs-01", ["heartbeat"]).confirm_healed(cluster)["left_out"] == ["heartbeat"]
 
 
-@pytest.mark.xfail(strict=True, reason="a kill claims its unit until it is healed, even if systemd has restarted it")
-def test_kill_that_systemd_has_repaired_does_not_keep_the_unit_stopped(make):
-    cluster = make("redis-sentinel")  # its unit has Restart=always
+def stop_and_heal_after_a_kill(cluster, unit_state: str | None) -> list[str]:
+    """Return the units that the healing starts. With a ``unit_state`` of None, the node does not tell it."""
     node = cluster.topology.cluster_nodes[0]
-    cluster.faults.active.append(
-        active_of(make_fault("daemon-kill", node=node, daemon="redis-sentinel"), cluster.clock)
-    )
+
+    def answer(command):
+        if command[:2] != ["systemctl", "is-active"]:
+            return 0
+        if unit_state is None:
+            raise FencelineError("no answer")
+        return 0 if unit_state == "active" else 3, f"{unit_state}\n"
+
+    cluster.sessions[node].answer = answer
+    kill = make_fault("daemon-kill", node=node, daemon="redis-sentinel")
+    cluster.faults.active.append(active_of(kill, cluster.clock))
     cluster.faults.heal(inject(cluster, "software-stop", nodes=node))
-    assert "redis-sentinel" in started_units(cluster, node)
+    return started_units(cluster, node)
+
+
+@pytest.mark.parametrize("unit_state", ["active", "activating"])
+def test_kill_that_systemd_has_repaired_does_not_keep_the_unit_stopped(make, unit_state):
+    assert "redis-sentinel" in stop_and_heal_after_a_kill(make("redis-sentinel"), unit_state)
+
+
+@pytest.mark.parametrize("unit_state", ["failed", "inactive", "deactivating", None])
+def test_kill_that_systemd_has_not_repaired_keeps_the_unit_stopped(make, unit_state):
+    assert "redis-sentinel" not in stop_and_heal_after_a_kill(make("redis-sentinel"), unit_state)

@@ -283,6 +283,7 @@ class FaultControl:
             FaultError: If the fault is refused, cannot be injected or has no effect. The run is then INVALID.
         """
         self._before_change()
+        self.state.release_restarted_units(fault)
         log = self._cluster.log
         parameters = asdict(fault)
         refusal = self.refusal_reason(fault)

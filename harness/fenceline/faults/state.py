@@ -7,15 +7,17 @@ does, if no fault claims it. It acts only when a fault is healed, so it never un
 
 from __future__ import annotations
 
+import contextlib
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Any, cast
 
-from fenceline.core.errors import FaultError
+from fenceline.core.errors import FaultError, FencelineError
 from fenceline.faults.boot import wait_until_booted
 from fenceline.faults.claims import (
     CableOf,
     Claim,
+    OneShot,
     Part,
     PowerOf,
     UnitOf,
@@ -44,7 +46,7 @@ class ActiveFault:
         evidence: The observation that confirmed it; None if it is not confirmed.
         should_end: Whether its healing has begun. Its state is then no longer wanted.
         inherited: The parts that other faults could not restore because of this one. Its healing restores them.
-        released: The parts that a step has restored by name.
+        released: The parts that a step has restored by name, or that systemd has restarted after a kill.
     """
 
     id: int
@@ -111,6 +113,24 @@ class FaultState:
         holder = None if power is Power.ON else self.holder_of(PowerOf(node), without)
         return holder or (self._ended_by_boot(node, without) if power is Power.OFF else None)
 
+    def release_restarted_units(self, fault: Any) -> None:
+        """Before ``fault`` is injected, end the claims of earlier kills on those of its units that are running again.
+
+        Only the node knows whether systemd has restarted a unit, and once ``fault`` has stopped it, nothing does.
+        """
+        killed = [(claim.resource, active) for claim, active in self._wanted() if isinstance(active.fault, OneShot)]
+        for unit, active in killed:
+            if isinstance(unit, UnitOf) and unit in self._declared_parts(fault) and self._is_running(unit):
+                active.released.add(unit)
+
+    def _is_running(self, unit: UnitOf) -> bool:
+        if self._cluster.machine(unit.node).power() is Power.ON:
+            with contextlib.suppress(FencelineError):  # a node that does not answer shows no restart
+                command = ["systemctl", "is-active", unit.name]
+                state = self._cluster.session(unit.node).run(command, within=5, check=False).out.strip()
+                return state in ("active", "activating")  # the latter includes the wait for RestartSec
+        return False
+
     # -- changes that would end another fault --
 
     def conflict(self, fault: Any) -> str | None:
@@ -158,10 +178,13 @@ class FaultState:
 
     def parts_of(self, active: ActiveFault) -> set[Part]:
         """Return the parts that are to be healthy once ``active`` is healed, unless another fault claims them."""
-        fault, topology = active.fault, self._cluster.topology
+        return self._declared_parts(active.fault) | active.inherited
+
+    def _declared_parts(self, fault: Any) -> set[Part]:
+        topology = self._cluster.topology
         claimed = {claim.resource for claim in claims_of(fault, topology) if not isinstance(claim.resource, str)}
         others = fault.restores(topology) if hasattr(fault, "restores") else ()
-        return {*claimed, *others, *active.inherited, *map(PowerOf, healed_inside(fault, topology))}
+        return {*claimed, *others, *map(PowerOf, healed_inside(fault, topology))}
 
     def restore(self, parts: Iterable[Part]) -> dict[Part, ActiveFault]:
         """Make ``parts`` healthy as far as the wanted state allows, and return the others with the faults that inherit
