@@ -109,18 +109,35 @@ def test_a_healthy_cluster_is_reused(rig, tmp_path):
     assert rig.has_printed("reused, because it is healthy")
 
 
-@pytest.mark.xfail(
-    strict=True, raises=AssertionError, reason="only a new cluster waits for keepalived's first health checks"
-)
-def test_a_director_that_has_just_restarted_is_not_reused(rig):
-    topology, age = load_topology("lvs-keepalived"), SimpleNamespace(out="9")
-    sessions = dict.fromkeys(topology.cluster_nodes, SimpleNamespace(run=lambda command, within: age))
-    first = rig.acquire(topology)
-    first.stack.redundancy_problems = KeepalivedStack(topology, sessions, lambda node: True).redundancy_problems
+def release_with_restarted_directors(rig, topology, age_s):
+    """Return a cluster that was healthy, and whose keepalived is ``age_s(seconds since the release)`` old now."""
+    first, released_s = rig.acquire(topology), None
+
+    def run(command, within):
+        return SimpleNamespace(out=str(9 if released_s is None else age_s(int(first.clock.now() - released_s))))
+
+    sessions = dict.fromkeys(topology.cluster_nodes, SimpleNamespace(run=run))
+    stack = KeepalivedStack(topology, sessions, lambda node: True)
+    first.stack.redundancy_problems, first.stack.require_warm_up = stack.redundancy_problems, stack.require_warm_up
     first.waits.healthy(1)
-    age.out = "0"
+    released_s = first.clock.now()
+    assert not first.problems(), "a restart does not delay the recovery"
     rig.pool.release(first)
+    return first
+
+
+def test_a_director_that_has_just_restarted_is_not_reused(rig):
+    topology = load_topology("lvs-keepalived")
+    first = release_with_restarted_directors(rig, topology, lambda elapsed_s: 0)
     assert rig.acquire(topology) is not first
+
+
+def test_a_restarted_director_is_reused_after_its_first_health_checks(rig):
+    topology = load_topology("lvs-keepalived")
+    first = release_with_restarted_directors(rig, topology, lambda elapsed_s: elapsed_s)
+    released_s = first.clock.now()
+    assert rig.acquire(topology) is first
+    assert first.clock.now() - released_s > topology.services["web"].virtual_server.interval
 
 
 def test_what_happened_between_scenarios_is_in_no_scenarios_log(rig):

@@ -32,6 +32,7 @@ from fenceline.model.topology import Service, Topology
 from fenceline.model.verdict import Judgement
 from fenceline.observe.log import EventLog
 from fenceline.scenario.run import Run, RunInfo
+from fenceline.stacks.base import WarmsUp
 
 
 class ClusterPool:
@@ -105,6 +106,8 @@ class ClusterPool:
                     if not self._is_healthy:
                         kept.waits.members(kept.boot_deadline)
                         kept.waits.clean_up_failed_actions()
+                    if isinstance(kept.stack, WarmsUp):  # the last scenario may have restarted a member
+                        kept.stack.require_warm_up()
                     reset_placement(kept)
                 self._is_healthy = False
                 begin()

@@ -151,6 +151,14 @@ class RunsCorosync(Protocol):
     def corosync_conf(self, changes: Mapping[str, str]) -> str: ...
 
 
+@runtime_checkable
+class WarmsUp(Protocol):
+    """A stack whose members work as soon as they have started, but react to faults differently for a while."""
+
+    def require_warm_up(self) -> None:
+        """Report such members in ``redundancy_problems``, as for a new cluster, until there are none."""
+
+
 class StartsApplications(Protocol):
     """A stack that only moves addresses, so that it does not restart an application."""
 

@@ -94,7 +94,7 @@ class KeepalivedStack(SessionStack):
         return status.parse(node, self._sessions[node].run(self._status_command, within=within).out)
 
     def redundancy_problems(self) -> list[str]:
-        """Return the directors of a new cluster that may not have checked every real server yet.
+        """Return the directors of a new or reused cluster that may not have checked every real server yet.
 
         keepalived runs the first check at a random time within ``delay_loop``, and does not retry it. A real server
         that fails before then is removed too quickly. A later recovery does not wait for this: the director works.
@@ -111,6 +111,10 @@ class KeepalivedStack(SessionStack):
                 problems.append(f"{node} has not run for one interval of its health checks ({interval_s:g} s)")
         self._is_warmed_up = not problems
         return problems
+
+    def require_warm_up(self) -> None:
+        """See ``WarmsUp``."""
+        self._is_warmed_up = False
 
     def _warm_up_s(self) -> float:
         services = self.topology.services.values()
