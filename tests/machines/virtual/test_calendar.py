@@ -239,6 +239,20 @@ def test_a_machine_that_never_ends_its_turn_is_named(calendar, monkeypatch, comp
         calendar.run_until(200)
 
 
+def test_turns_that_end_without_advancing_time_are_a_runaway(calendar, monkeypatch):
+    monkeypatch.setattr(subject, "_STANDSTILL_STEPS", 10)
+    begin(calendar, 1, [100] * 50)
+    with pytest.raises(RunawayError, match=r"stood still at 0\.000000100 s .* a turn of machine node-1"):
+        calendar.run_until(200)
+
+
+def test_a_busy_machine_whose_time_advances_is_no_runaway(calendar, monkeypatch):
+    monkeypatch.setattr(subject, "_STANDSTILL_STEPS", 10)
+    begin(calendar, 1, range(100, 150))
+    calendar.run_until(200)
+    assert calendar.steps > 50
+
+
 def test_a_machine_starved_by_the_host_is_waited_for(calendar, monkeypatch):
     """Regression: BROKEN after 60 s on a host with a load of 11, although a replay of the run got past that point."""
     calendar.turn_limit_s = 0.2

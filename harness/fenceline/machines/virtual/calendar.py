@@ -45,11 +45,12 @@ _MESSAGES_PER_CHECK, _POLL_TIMEOUT_S = 1000, 0.05
 # measure about 50 ms into a turn, so its threshold is that much lower, with a margin.
 _BURST_CPU_S = 0.44
 TURN_LIMIT_S = 60.0  # the CPU time that one turn may take; the limit in real time is ten times as long
+_STANDSTILL_STEPS = 500_000  # so many steps in one instant are a loop; they take less than a minute of CPU time
 NO_MACHINE = 0  # a machine number that is never used
 
 
 class RunawayError(MachineError):
-    """A machine did not end its turn, which stops time for the whole simulation. The verdict is BROKEN."""
+    """A turn or an instant did not end, which stops time for the whole simulation. The verdict is BROKEN."""
 
 
 class _ServedMachine(threading.local):
@@ -93,6 +94,7 @@ class Calendar:
         self.is_between_turns = True  # time may be advanced only while no machine runs
         self.cpus = CpuPool()
         self._now = 0
+        self._checked_now = -1  # the time of the last check for a standstill
         # The machines and their next run times, by rank. Asking each machine at each step cost 5 % of the run time.
         self._ranked: list[TimeTravelClient] = []
         self._due: list[int] = []
@@ -360,6 +362,14 @@ class Calendar:
     def _record_step(self, actor: int) -> None:
         self.steps += 1
         self.digest = zlib.crc32(_STEP.pack(self._now, actor), self.digest)
+        if self.steps % _STANDSTILL_STEPS == 0:
+            if self._now == self._checked_now:
+                last = f"a turn of machine {self.machines[actor - 1].name}" if actor else "simulated hardware"
+                raise RunawayError(
+                    f"virtual time has stood still at {self._now / 1e9:.9f} s for {_STANDSTILL_STEPS} steps, of which "
+                    f"the last was {last}; use a driver in real time"
+                )
+            self._checked_now = self._now
 
     # Turns
 
