@@ -99,7 +99,7 @@ mariadb-galera 10: >-
   quorum, but kept waiting for the promotion of the joiner.
 mysql-iscsi 3: >-
   false alarm: a node left cleanly 0.2 s after its booting peer had joined it in Corosync. Pacemaker there had never seen
-  it, and rightly fenced it at startup. The judge goes by Corosync's membership. This is not fixed, and has an xfail test.
+  it, and rightly fenced it at startup. The judge went by Corosync's membership. That is fixed.
 mysql-iscsi 4: >-
   true finding: the start had failed on one node when the other was shut down. The cluster tried again only after its
   failure-timeout, too late for the budget.
