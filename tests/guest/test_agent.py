@@ -17,6 +17,7 @@ import sys
 import time
 from collections.abc import Callable
 from pathlib import Path
+from types import SimpleNamespace
 from unittest.mock import Mock
 
 import pytest
@@ -34,8 +35,10 @@ MOUNTINFO = """\
 """
 
 
-def listener(port):
-    return struct.pack("=IHHII", 88, 20, 2, 0, 0) + struct.pack("!BBBBH66x", socket.AF_INET, 10, 0, 0, port)
+def listener(port, address="0.0.0.0", inode=7):
+    family = socket.AF_INET6 if ":" in address else socket.AF_INET
+    body = struct.pack("!BBBBH2x16s44x", family, 10, 0, 0, port, socket.inet_pton(family, address))
+    return struct.pack("=IHHII", 88, 20, 2, 0, 0) + body + struct.pack("=I", inode)
 
 
 DONE = struct.pack("=IHHIII", 20, 3, 2, 0, 0, 0)
@@ -113,18 +116,57 @@ def test_malformed_addresses():
 
 
 def test_listening():
-    assert agent.parse_listening(listener(80) + listener(8080) + DONE, {80, 81, 443}) == ({80}, True)
+    assert agent.parse_listening(listener(80) + listener(8080) + DONE, {80, 81, 443}) == ({(80, None)}, True)
     assert agent.parse_listening(listener(81), {80}) == (set(), False)
 
 
-@pytest.mark.xfail(strict=True, raises=AssertionError, reason="any listener on a service's port counts as an instance")
-def test_a_listener_on_loopback_can_be_told_from_the_service():
-    """An unrelated program on 127.0.0.1:80 of the standby is reported as "nginx ran on two nodes".
+def ports_in_use(tmp_path, monkeypatch, pipe, listeners: bytes, processes: dict, programs=("mariadbd",)) -> set[int]:
+    """Return what the agent sees. ``processes`` is {pid: (name, executable, parent)}, and the first has the socket."""
+    monkeypatch.setattr(agent, "PROC", str(tmp_path))
+    for pid, (name, executable, parent) in processes.items():
+        (tmp_path / f"{pid}/fd").mkdir(parents=True)
+        (tmp_path / f"{pid}/stat").write_text(f"{pid} ({name}) S {parent} 0")
+        (tmp_path / f"{pid}/exe").symlink_to(f"/usr/sbin/{executable}")
+        (tmp_path / f"{pid}/fd/3").symlink_to("socket:[7]" if pid == next(iter(processes)) else "socket:[8]")
+    running_agent = agent.Agent({"ports": [80], "programs": {"80": programs} if programs else {}}, pipe[1])
+    running_agent._diag.close()
+    running_agent._diag = SimpleNamespace(send=len, recv=lambda size: listeners + DONE)
+    running_agent.check_ports()
+    return running_agent.listening
 
-    Ignoring loopback is no fix: it would hide a second instance of a database that only listens there.
-    """
-    on_loopback = listener(80)[:24] + socket.inet_aton("127.0.0.1") + listener(80)[28:]
-    assert agent.parse_listening(on_loopback, {80}) != agent.parse_listening(listener(80), {80})
+
+UNRELATED = {20: ("socat", "socat", 1), 30: ("mariadbd", "mariadbd", 1)}
+
+
+@pytest.mark.parametrize("address", ["127.0.0.1", "127.0.0.53", "::1", "::ffff:127.0.0.1"])
+def test_a_listener_on_loopback_can_be_told_from_the_service(tmp_path, monkeypatch, pipe, address):
+    """Regression: an unrelated program on 127.0.0.1:80 of the standby was reported as "nginx ran on two nodes"."""
+    assert ports_in_use(tmp_path, monkeypatch, pipe, listener(80, address), UNRELATED) == set()
+
+
+@pytest.mark.parametrize(
+    "processes",
+    [
+        pytest.param({20: ("mariadbd", "mariadbd", 1)}, id="the application"),
+        pytest.param({20: ("mysqld", "mariadbd", 1)}, id="started through a link"),
+        pytest.param({20: ("helper", "helper", 10), 10: ("mariadbd", "python3", 1)}, id="its child"),
+        pytest.param({1: ("systemd", "systemd", 0)}, id="socket activation"),
+        pytest.param({20: ("helper", "helper", 10)}, id="a parent that has just exited"),
+        pytest.param({}, id="the kernel"),
+    ],
+)
+def test_a_second_instance_that_listens_only_on_loopback_is_seen(tmp_path, monkeypatch, pipe, processes):
+    assert ports_in_use(tmp_path, monkeypatch, pipe, listener(80, "127.0.0.1"), processes) == {80}
+
+
+@pytest.mark.parametrize("address", ["0.0.0.0", "192.168.98.244", "::", "7f00::1"])
+def test_any_program_counts_where_clients_can_reach_it(tmp_path, monkeypatch, pipe, address):
+    listeners = listener(80, "127.0.0.1") + listener(80, address)
+    assert ports_in_use(tmp_path, monkeypatch, pipe, listeners, UNRELATED) == {80}
+
+
+def test_any_program_counts_if_the_application_is_not_known(tmp_path, monkeypatch, pipe):
+    assert ports_in_use(tmp_path, monkeypatch, pipe, listener(80, "127.0.0.1"), UNRELATED, programs=()) == {80}
 
 
 def test_malformed_listening_sockets():
@@ -311,7 +353,7 @@ def test_a_virtual_machine_has_its_address_and_its_port_where_it_runs(pipe, monk
 def test_changes_during_a_port_scan_are_reported_first(pipe, monkeypatch):
     """A port and an address are then reported in the order in which they appeared."""
     subject = agent.Agent({"addresses": ["127.0.0.1"], "ports": [1]}, pipe[1])
-    monkeypatch.setattr(agent, "parse_listening", lambda _data, _ports: ({1}, True))
+    monkeypatch.setattr(agent, "parse_listening", lambda _data, _ports: ({(1, None)}, True))
     subject.listening = set()
     subject._request_address_dump()
     subject.check_ports()

@@ -15,6 +15,7 @@ from fenceline.guest.seed import SeedDisk
 from fenceline.guest.ssh import make_key, write_private_key
 from fenceline.model.addressing import mac
 from fenceline.model.load import load_topology
+from fenceline.model.service import Service
 from tests.checks import assert_shell
 
 
@@ -140,6 +141,24 @@ def test_the_agent_configuration_lists_the_watched_resources(keys, node, wanted)
     settings = json.loads(seed.files["/etc/fenceline/agent.json"][0])
     settings["logs"] = settings["logs"]["files"]
     assert {key: settings[key] for key in wanted} == wanted
+
+
+@pytest.mark.parametrize(
+    ("applications", "programs"),
+    [
+        ([{"kind": "daemon", "name": "nginx"}], {"80": ["nginx"]}),
+        ([{"kind": "resource", "agent": "systemd:shop", "port": 81, "process": "java"}], {"81": ["java"]}),
+        pytest.param([{"kind": "resource", "agent": "systemd:shop", "port": 81}], {}, id="a guessed name"),
+        pytest.param(
+            [{"kind": "resource", "agent": "systemd:db", "port": 5432, "process": "postgres"}, {"kind": "daemon"}],
+            {"80": ["nginx"]},
+            id="a database that no client connects to",
+        ),
+    ],
+)
+def test_the_agent_may_disregard_other_programs_only_on_the_clients_port(applications, programs):
+    group = [{"kind": "vip", "address": "192.168.98.244"}, *applications]
+    assert base._programs_by_port([Service.model_validate({"group": group})]) == programs
 
 
 def test_a_failing_line_of_rc_local_is_reported(monkeypatch, tmp_path):

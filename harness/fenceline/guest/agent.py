@@ -11,6 +11,7 @@ also sends a tick, which shows that the node is running and that the agent gets 
 Usage: agent.py [CONFIG], where CONFIG is a JSON file (default /etc/fenceline/agent.json):
 
     {"device": null, "mountpoints": ["/srv/www"], "addresses": ["192.168.98.244"], "ports": [80],
+     "programs": {"80": ["nginx"]},
      "logs": {"files": ["/var/log/corosync/corosync.log"], "kernel": true, "omitted": "debug:",
               "saved_files": {"/var/lib/pacemaker/pengine": "pe-input-.*"}},
      "lines": {"unclean": ["/var/log/pacemaker/pacemaker.log", "node (?P<target>\S+) will be fenced: (?P<why>.+)"]},
@@ -20,6 +21,7 @@ Usage: agent.py [CONFIG], where CONFIG is a JSON file (default /etc/fenceline/ag
      "membership": {"kind": "pacemaker", "self": "rs-01", "nodes": ["rs-01", "rs-02"]}}
 
 Without a "device", the agent uses the serial line that the machine's driver provides.
+On a port with "programs", a listener does not count if it is on a loopback address and belongs to another program.
 
 The kernel or Corosync pushes changes of mounts, addresses, quorum and DRBD states. Listening ports and, on the target,
 persistent reservation keys are polled every 100 ms. The patterns in "lines" and DRBD's out-of-sync count are polled
@@ -53,7 +55,7 @@ LISTENERS_FILE = "/sys/kernel/tcp_listeners"  # exists only in virtual time (ker
 TICK_S = 0.250
 PORT_POLL_S = 0.100
 LEADER_POLL_S, LEADER_TIMEOUT_S = 0.5, 3
-SYSFS, DEVICES = "/sys", "/dev"
+SYSFS, DEVICES, PROC = "/sys", "/dev", "/proc"
 #: (offset of the magic number, the magic number, offset of the UUID) in the superblocks of ext2/3/4, XFS and Btrfs.
 SUPERBLOCKS = ((0x438, b"\x53\xef", 0x468), (0, b"XFSB", 32), (0x10040, b"_BHRfS_M", 0x10020))
 KERNEL_LOG, JOURNAL = "/dev/kmsg", "journal"
@@ -208,7 +210,9 @@ def parse_attributes(data):
 
 
 def parse_listening(data, ports):
-    """Parse a sock_diag(7) reply. Return the ``ports`` that have a listener, and whether the reply is complete.
+    """Parse a sock_diag(7) reply. Return the listeners on ``ports``, and whether the reply is complete.
+
+    A listener is (port, the inode of its socket if that is bound to a loopback address, or else None).
 
     Raises:
         OSError: If the kernel rejected the request.
@@ -224,8 +228,46 @@ def parse_listening(data, ports):
         if kind == SOCK_DIAG_BY_FAMILY:  # struct inet_diag_msg: family, state, timer, retransmissions, source port
             (port,) = struct.unpack_from("!H", message, 20)
             if port in ports:
-                listening.add(port)
+                address, inode = struct.unpack_from("=16s44xI", message, 24)
+                listening.add((port, inode if _is_loopback(message[16], address) else None))
     return listening, False
+
+
+def _is_loopback(family, address):
+    if family == socket.AF_INET:
+        return address[0] == 127
+    return address == bytes(15) + b"\x01" or address.startswith(bytes(10) + b"\xff\xff\x7f")  # ::1, ::ffff:127.x.x.x
+
+
+def belongs_to_another_program(inode, names):
+    """Return whether the socket ``inode`` is certainly held only by programs that have none of the ``names``.
+
+    The ancestors of a process count too, because an application may start a helper that listens for it. Init is no
+    other program, because it listens for the units that a socket activates.
+    """
+    holders = [pid for pid in os.listdir(PROC) if pid.isdigit() and f"socket:[{inode}]" in _open_files(pid)]
+    try:
+        return bool(holders) and "1" not in holders and all(_program_names(pid).isdisjoint(names) for pid in holders)
+    except OSError:  # a process has just exited
+        return False
+
+
+def _open_files(pid):
+    with contextlib.suppress(OSError):
+        for fd in os.listdir(f"{PROC}/{pid}/fd"):
+            with contextlib.suppress(OSError):
+                yield os.readlink(f"{PROC}/{pid}/fd/{fd}")
+
+
+def _program_names(pid):
+    """Return the process names and the executables of ``pid`` and its ancestors. They differ for a link like mysqld."""
+    names = set()
+    while int(pid) > 1:
+        with open(f"{PROC}/{pid}/stat", errors="replace") as file:
+            head, _, rest = file.read().rpartition(")")
+        names |= {head.partition("(")[2], os.path.basename(os.readlink(f"{PROC}/{pid}/exe"))[:15]}
+        pid = rest.split()[1]
+    return names
 
 
 def parse_registered(text, initiators):
@@ -614,6 +656,8 @@ class Agent:
         self.filesystems = FilesystemWatch(lambda data: self.out.put("filesystem", data), self._call_from_thread)
         self.addresses = set(config.get("addresses", []))
         self.ports = {int(port) for port in config.get("ports", [])}
+        self._programs = {int(port): names for port, names in config.get("programs", {}).items()}
+        self._is_foreign = {}  # {listener: whether it is another program's}, to search /proc only once for each
         self.logs = LogStream(config.get("logs", {}))
         self._logs_paused_until = None  # the logs are not watched before this time
         self.lines = {}  # {file: (its tail, {kind: pattern})}
@@ -855,7 +899,7 @@ class Agent:
         self.listening = current
 
     def _listening_ports(self):
-        """Return the watched ports that have a listening socket.
+        """Return the watched ports that have a listening socket, unless that is another program's.
 
         /proc/net/tcp is not used: reading it scans the whole connection table, which grows with the memory size, and
         took a sixth of a node's CPU time.
@@ -867,9 +911,17 @@ class Agent:
             self._diag.send(struct.pack("=IHHII", 16 + len(request), SOCK_DIAG_BY_FAMILY, 0x301, 0, 0) + request)
             is_end = False
             while not is_end:
-                ports, is_end = parse_listening(self._diag.recv(65536), self.ports)
-                listening |= ports
-        return listening
+                listeners, is_end = parse_listening(self._diag.recv(65536), self.ports)
+                listening |= listeners
+        self._is_foreign = {listener: self._is_foreign_listener(*listener) for listener in listening}
+        return {port for (port, _), is_foreign in self._is_foreign.items() if not is_foreign}
+
+    def _is_foreign_listener(self, port, inode):
+        if inode is None or port not in self._programs:
+            return False
+        if (port, inode) in self._is_foreign:
+            return self._is_foreign[port, inode]
+        return belongs_to_another_program(inode, self._programs[port])
 
     def check_keys(self):
         """Report which nodes may write to each exported disk: all nodes, or if it is reserved, the registered ones."""

@@ -19,7 +19,7 @@ from fenceline.guest.bond import LOAD_DRIVER, bond_commands, bond_of
 from fenceline.guest.seed import SeedDisk
 from fenceline.guest.ssh import KeyPair
 from fenceline.model.addressing import address, device, ipv6_commands, mac
-from fenceline.model.service import Service
+from fenceline.model.service import Daemon, Service
 from fenceline.model.topology import Topology
 from fenceline.model.virtual_machines import is_virtual_machine
 
@@ -166,6 +166,24 @@ def _virtual_machine_settings(service: Service) -> dict[str, Any]:
     return {"ip": str(service.vip.address), "port": service.port}
 
 
+def _programs_by_port(services: Sequence[Service]) -> dict[str, list[str]]:
+    """Return the process names of the applications, for the ports on which loopback may hold an unrelated program.
+
+    Any listener counts on the other ports. A name that was guessed from an agent may be wrong, and an application that
+    no client connects to may listen only on loopback, even through a proxy such as Docker's.
+    """
+    names: dict[str, list[str]] = {}
+    uncertain = set()
+    for service in services:
+        for application in service.daemons:
+            names.setdefault(str(application.port), []).append(application.process_name)
+            is_name_known = isinstance(application, Daemon) or application.process is not None
+            is_for_clients = service.has_address and application.port == service.port
+            if not (is_name_known and is_for_clients):
+                uncertain.add(str(application.port))
+    return {port: programs for port, programs in names.items() if port not in uncertain}
+
+
 def agent_settings(topology: Topology, node: str) -> dict:
     """Return the configuration of the guest agent on ``node``. The keys are described in ``agent.py``."""
     is_member = topology.nodes[node].role == "cluster"
@@ -177,6 +195,7 @@ def agent_settings(topology: Topology, node: str) -> dict:
         "mountpoints": [resource.mountpoint for service in services for resource in service.filesystems],
         "addresses": [str(resource.address) for service in services for resource in service.vips],
         "ports": [application.port for service in services for application in service.daemons],
+        "programs": _programs_by_port(services),
         "machines": {
             name: _virtual_machine_settings(service)
             for name, service in all_services.items()

@@ -19,7 +19,8 @@ from fenceline.model.verdict import CheckResult, Harm, Verdict
     step_text="no daemon ran on two nodes",
     violated_when=(
         "The port of a service's application was open on two running nodes at the same time. This does not apply to "
-        "a service that is active on all nodes, or to keepalived, which moves only the address."
+        "a service that is active on all nodes, or to keepalived, which moves only the address. Another program that "
+        "listens on a loopback address does not count, if clients use the port and the application's process is known."
     ),
 )
 def one_instance(history: History) -> CheckResult:
