@@ -7,6 +7,10 @@ from pathlib import Path
 import pytest
 
 from benchmarks.attach.site import FENCELINE
+from fenceline.diagnosis.failure import failure_of
+from fenceline.diagnosis.opening import diagnose
+from fenceline.diagnosis.result_text import violations
+from fenceline.diagnosis.run_record import load_run_record
 
 #: name: (topology, actions)
 CASES = {
@@ -84,14 +88,23 @@ def test_a_remote_node_that_returns_takes_nothing_from_a_new_member(tmp_path):
     assert "unwanted-failback" not in verdict.read_text()
 
 
-@pytest.mark.xfail(
-    strict=True,
-    raises=subprocess.CalledProcessError,
-    reason="two monitors and the stop of nginx add up to 40 s, and the budget is 30 s",
-)
+NO_FILES = "{fault: file-exhaustion, with: {node: node1}, at: 2s, for: 22.1s}"
+
+
+def test_a_node_that_can_open_no_files_restarts_its_service_in_vain(tmp_path):
+    """A true finding: without a migration-threshold, two monitors and the stop of nginx add up to 40 s of 30 s."""
+    with pytest.raises(subprocess.CalledProcessError):
+        replay(tmp_path, "services-3", NO_FILES, "virtual-machine")
+    (verdict,) = tmp_path.rglob("verdict.json")
+    run = load_run_record(verdict.parent)
+    kinds = {problem.kind for result in violations(run.judgement) for problem in result.problems}
+    assert kinds == {"interrupted-again", "over-budget"}
+    cause, _ = diagnose(failure_of(run))
+    assert cause.name == "operation-timed-out:nginx:monitor"
+
+
 def test_a_node_that_can_open_no_files_gives_its_service_up_in_time(tmp_path):
-    actions = "{fault: file-exhaustion, with: {node: node1}, at: 2s, for: 22.1s}"
-    replay(tmp_path, "services-3", actions, "virtual-machine")
+    replay(tmp_path, "services-3", NO_FILES, "virtual-machine", stack="{migration_threshold: 1}")
 
 
 @pytest.mark.xfail(
@@ -104,9 +117,9 @@ def test_an_episode_with_a_daemon_that_keeps_dying_ends(tmp_path):
     subprocess.run(["timeout", "600", FENCELINE, "chaos", "replay", schedule, "-o", tmp_path], check=True)
 
 
-def replay(tmp_path, topology: str, actions: str, hardware: str = "server") -> None:
+def replay(tmp_path, topology: str, actions: str, hardware: str = "server", stack: str = "{}") -> None:
     schedule = f"topology: {topology}\nseed: 1\nlength: 45s\nprobe_interval: 100ms\nactions: [{actions}]\n"
-    schedule += f"changes: {{hardware: {hardware}}}\n"
+    schedule += f"changes: {{hardware: {hardware}, stack: {stack}}}\n"
     (tmp_path / "case.yaml").write_text(schedule)
     subprocess.run(
         [FENCELINE, "chaos", "replay", "case.yaml", "--driver=virtual"], cwd=tmp_path, timeout=1200, check=True
