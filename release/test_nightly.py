@@ -110,7 +110,7 @@ def test_a_node_that_can_open_no_files_gives_its_service_up_in_time(tmp_path):
 @pytest.mark.xfail(
     strict=True,
     raises=subprocess.CalledProcessError,
-    reason="while pacemaker-schedulerd is killed in a loop, a guest spins and virtual time stands still",
+    reason="too slow: without its fencer, pacemaker-controld spins, and each virtual second costs seconds of CPU",
 )
 def test_an_episode_with_a_daemon_that_keeps_dying_ends(tmp_path):
     schedule = Path(__file__).parent / "cases" / "spinning-guest.yaml"
