@@ -48,6 +48,20 @@ def test_a_wording_is_read_or_gets_the_step_to_write(topology, step, expected):
     assert ("? nothing" if "list of all steps" in first else first) == expected
 
 
+@pytest.mark.parametrize(
+    ("step", "note"),
+    [
+        ("Then no node is fenced twice", "how often"),
+        ("Then the total downtime is at most 8 seconds", "each incident"),
+        ("Then node2 does not fence", "not who fences"),
+        ("Then ledger fails over immediately", "whole failover budget"),
+        ("Given node2 did not have the VIP", "not the time before"),
+    ],
+)
+def test_a_refusal_says_how_the_nearest_step_differs(step, note):
+    assert note in outcome(step)[-1]
+
+
 def _inserted(step: str, word: str, position: int) -> str:
     words = step.split()
     words.insert(1 + position % len(words), word)
@@ -63,6 +77,15 @@ def _meaning(reading):
 @given(ACCEPTED, st.sampled_from(["not", "never", "no", "without", "7", "7 seconds", "except"]), st.integers(0, 30))
 def test_no_negation_or_number_is_dropped(case, word, position):
     topology, step = case
+    assert _meaning(read(_inserted(step, word, position), topology)) != _meaning(read(step, topology))
+
+
+@pytest.mark.integration
+@PROPERTY
+@given(ACCEPTED, st.sampled_from(["still", "immediately", "already", "twice", "once", "total"]), st.integers(0, 30))
+def test_no_word_about_time_or_frequency_is_dropped(case, word, position):
+    topology, step = case
+    assume("present" not in step)  # a record that is "still present" was never lost
     assert _meaning(read(_inserted(step, word, position), topology)) != _meaning(read(step, topology))
 
 

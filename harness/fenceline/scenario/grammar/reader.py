@@ -20,6 +20,7 @@ from fenceline.core.spelling import similar_words
 from fenceline.scenario.grammar import vocabulary
 from fenceline.scenario.grammar.forms import Form, Meaning, forms_of, meaning_of
 from fenceline.scenario.grammar.idioms import Tokens, equivalents, guesses
+from fenceline.scenario.grammar.restrictions import cautions, lost_meaning
 from fenceline.scenario.grammar.tokens import (
     ARGUMENTS,
     DURATION,
@@ -167,6 +168,12 @@ class StepReader:
         """Return whether ``text`` means at least one step of ``kind``."""
         return bool(self._readings(kind, text))
 
+    @functools.cached_property
+    def _states(self) -> set[Any]:
+        """The step functions that check a state. They are those that serve after both Given and Then."""
+        given = {each.step_func for each in self._definitions if each.type == "given"}
+        return {each.step_func for each in self._definitions if each.type == "then"} & given
+
     def read(self, kind: str, text: str) -> Reading:
         """Return the meaning of a step of ``kind``: given, when or then.
 
@@ -181,8 +188,11 @@ class StepReader:
             names = ", ".join(sorted(reading.definition.step_func.__name__ for reading in readings))
             choices = {f"\n    write: {kind.capitalize()} {each}" for each in readings if str(each) != text}
             raise UnreadableStep(f"ambiguous ({names}): {step}{''.join(sorted(choices))}")
-        hints = self._misspellings(kind, text) or [f"nearest: {each}" for each in self.suggestions(kind, text)]
-        raise UnreadableStep("\n    ".join([f"unknown step: {step}", *(hints or [_NO_SUGGESTION])]))
+        notes = [objection for *_, objection in self._matches(kind, text)][:1]
+        notes += cautions(text) if kind == "then" else []
+        hints = [] if notes else self._misspellings(kind, text)
+        hints = hints or [f"nearest: {each}" for each in self.suggestions(kind, text)] or [_NO_SUGGESTION]
+        raise UnreadableStep("\n    ".join([f"unknown step: {step}", *hints, *(f"note: {each}" for each in notes)]))
 
     def _readings(self, kind: str, text: str) -> list[Reading]:
         if kind == "then" and (match := _COUNTED_FROM.fullmatch(text)):
@@ -212,12 +222,20 @@ class StepReader:
 
     def _free_readings(self, kind: str, text: str) -> list[Reading]:
         """Return the readings that need the fewest idioms, and then the fewest defaults."""
+        by_cost: dict[tuple[int, ...], dict[Any, Reading]] = {}
+        for cost, reading, objection in self._matches(kind, text):
+            if not objection:
+                key = reading.definition.step_func, *sorted(reading.arguments.items())
+                by_cost.setdefault(cost, {}).setdefault(key, reading)
+        return list(by_cost[min(by_cost)].values()) if by_cost else []
+
+    def _matches(self, kind: str, text: str) -> Iterator[tuple[tuple[int, ...], Reading, str]]:
+        """Yield (cost, reading, why it says less than ``text`` or "") for each form with the tokens of ``text``."""
         forms: dict[Meaning, list[tuple[Any, Form]]] = {}
         for definition, form in self._forms:
             # The step that brings a topology up is the source of all names, so it is read only literally.
             if definition.type in (None, kind) and not any(slot.name == "topology" for slot in form.slots):
                 forms.setdefault(form.meaning, []).append((definition, form))
-        by_cost: dict[tuple[int, ...], dict[Any, Reading]] = {}
         for rank, written in enumerate(analyses(text, self._names)):
             if any(token.is_guess for token in written):
                 continue
@@ -226,9 +244,10 @@ class StepReader:
                     values = form.values(tokens, self._defaults(kind))
                     reading = Reading(kind, form.text(values), definition)
                     if all(values) and form.fits(tokens, written) and definition.parser.is_matching(reading.text):
-                        key = definition.step_func, *sorted(reading.arguments.items())
-                        by_cost.setdefault((rank, depth, len(values)), {}).setdefault(key, reading)
-        return list(by_cost[min(by_cost)].values()) if by_cost else []
+                        is_state = definition.step_func in self._states
+                        is_assertion = kind == "then" or is_state
+                        objection = lost_meaning(text, written, form, self._names, is_state) if is_assertion else ""
+                        yield (rank, depth, len(values)), reading, objection
 
     def suggestions(self, kind: str, text: str) -> list[str]:
         """Return up to three steps that are most like ``text`` and not its opposite, best first, with keywords."""

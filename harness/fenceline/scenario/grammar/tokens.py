@@ -54,6 +54,8 @@ _SPELLINGS = (
     (r"^(i \w+) (.+?)((?: back)? (?:on|off|up|down|in|back|online))(?=(?: again)?(?: for TIME)?$)", r"\1\3 \2"),
     (r"^i run\b", "i execute"),
     (r"\bgoes\b", "go"),
+    (r"\b(?:is|was|be) within\b", "stay within"),  # a limit, unlike "there is an outage within"
+    (r"\bthe last TIME", "the past TIME"),  # unlike "lasts TIME"
     (r"\bthe power on\b", "the power of"),
     (r"\bno mount\b", "never mount"),  # unlike "is not mounted", this is no state
     (r"\b(?:fenc|stonith)\w* (?:(?:should|must|happens?|occurs?|completes?) )*before\b", "fence_first"),
@@ -280,7 +282,7 @@ def analyses(text: str, names: Names) -> list[tuple[Token, ...]]:
 
     A name from the topology may also be an ordinary word or a command, and a command may contain quotes.
     """
-    text = text if names.is_pair else re.sub(r"\bboth (?=(?:cluster )?nodes)", "two ", text)
+    text = text if names.is_pair else re.sub(r"\b(?:both|the two) (?=(?:cluster )?nodes)", "two ", text)
     # For one node, this is another fault than a partial loss.
     text = re.sub(r"\b100 ?(?:%|percent) (?:of )?(?:the |its |all )?(?=packet)", "all ", text)
     plain = Names(names.nodes, names.networks, {}, names.defaults)

@@ -6,10 +6,10 @@ entries of its value.
 
 from __future__ import annotations
 
-#: Articles, auxiliary verbs and adverbs, which never change what a step means.
+#: Articles and auxiliary verbs. ``restrictions`` has the cases in which their voice or tense matters.
 GRAMMATICAL = (
     "a an the its their is are was were be been being has have had do does did should must shall will get gets got "
-    "there then now still successfully automatically immediately already currently completely yet , ."
+    "there then , ."
 )
 #: Prepositions that only attach an argument. Unlike "to", "from", "by", "for" and "within", they give it no role.
 LINKING = "of on in at into"
@@ -20,7 +20,7 @@ HEALING = "restore, heal, start, resume, power_on, back, up, out, work, allow, o
 
 #: Adjacent words with the same meaning. The longest entry wins.
 SYNONYMS = {
-    "": "again, any more, anymore, by administrator, occur, happen, take place, expect, "
+    "": "again, any more, anymore, by administrator, occur, happen, take place, "
     "own, hold, held, own by, held by, assign to, bound to, belong to",
     "not_only": "no only",
     "no": "no longer, none, zero, neither, fail to",
@@ -31,9 +31,9 @@ SYNONYMS = {
     "node": "somebody, someone, some node, machine, host, member, cluster node, cluster member",
     "one node": "one of all node, one owner",
     "only one node": "single node, single owner",
-    "two node": "more than one node, multiple node, several node, two owner, more than one owner, twice",
+    "two node": "more than one node, multiple node, several node, two owner, more than one owner",
     "at_most one node": "no more than one node, at most one owner",
-    "exactly one node": "exactly once, only once, exactly one owner",
+    "exactly one node": "exactly one owner",
     "always": "at all time, at any time, at any point, ever, throughout, whole time",
     "at_once": "at once, at same time, simultaneously, concurrently",
     "repeatedly": "again and again",
@@ -65,7 +65,7 @@ SYNONYMS = {
     "crash": "die, dies, died",
     "panic": "kernel panic, kernel crash, panicked",
     "kill": "sigkill, kill with sigkill",
-    "hang": "hung, freeze, froze, frozen, pause, suspend, lock up",
+    "hang": "hung, freeze, froze, frozen, pause, suspend, lock up, freeze completely, hang completely",
     "resume": "wake up, woken up, unfreeze, unfrozen, unpause, thaw",
     "daemon": "daemon process",
     "cluster software": "cluster stack, cluster service",
@@ -112,16 +112,18 @@ SYNONYMS = {
     "no answer": "become unreachable, unreachable, unavailable, inaccessible, unresponsive",
     "no interrupt": "uninterrupted",
     "interrupt": "interruption, disrupt, disruption",
-    "downtime": "outage, down time, failover time, recovery time, rto, total downtime, total outage",
+    "downtime": "outage, down time, failover time, rto",
     "quorum": "quorate",
     "no quorum": "inquorate, non quorate, lack quorum",
+    "stay quorum": "hold quorum, quorum hold",
+    "cluster no quorum": "no node quorum, no node quorate, neither node quorum, neither node quorate, nobody quorum",
     "survivor": "surviving partition, surviving node, remaining node, majority partition, surviving side",
     "healthy": "recover, healthy state, back to normal, return to normal, return to healthy state",
     "rejoin": "rejoin cluster, join cluster, re join, re join cluster",
     "split_brain": "split brain",
     "record": "data, write, transaction",
     "acknowledge": "commit, confirm",
-    "survive": "preserve, intact",
+    "survive": "preserve, intact, still present",
     "sync": "up to date, uptodate, synchronize, synchronise, resync, resynchronize, resynchronise",
     "secondary": "demote",
     "drbd": "both replica, both drbd replica, drbd replica, drbd device, drbd resource, drbd volume",
@@ -213,7 +215,7 @@ IDIOMS = {
     "NAME no downtime, no interrupt, NAME stay answer without interrupt, no client hear interrupt",
     "downtime": "client hear downtime, client cause downtime, client downtime, the client hear downtime",
     "at_most": "no exceed, stay at_most",
-    "downtime at_most TIME": "downtime within TIME, downtime stay within TIME, down for at_most TIME, "
+    "downtime at_most TIME": "downtime stay within TIME, down for at_most TIME, "
     "no answer for at_most TIME, interrupt for at_most TIME, downtime for at_most TIME",
     # owners
     "vip": "vip acquire, vip present, vip run, vip active",
@@ -230,14 +232,14 @@ IDIOMS = {
     "nothing taken over before fence": "fence_first takeover, fence_first failover, fence_first any takeover",
     "no split_brain": "never split_brain, no drbd split_brain, no drbd report split_brain, no split_brain detect",
     "cluster quorum": "quorum",
-    "cluster no quorum": "cluster lose quorum, no node quorum",
+    "cluster no quorum": "cluster lose quorum",
     "stay quorum": "no lose quorum, never lose quorum, stay quorum always, quorum always",
     "cluster stay quorum": "survivor stay quorum",
     "quorum": "regain quorum",
     "cluster healthy": "all node online and healthy, cluster become healthy, cluster up and healthy, "
     "wait cluster healthy, wait cluster to healthy, wait cluster settle, wait cluster to settle",
     "all node online": "all node rejoin",
-    "NODE rejoin": "NODE online, NODE back cluster",
+    "NODE rejoin": "NODE back cluster",
     # data
     "no acknowledge record lose": "no record lose, never record lose, all record survive, record survive, "
     "all acknowledge record survive, all acknowledge record present, all record present, "
@@ -253,6 +255,12 @@ IDIOMS = {
 
 #: Like ``IDIOMS``, for terms that may mean something else. They lead only to a suggestion.
 HINTS = {
+    "": "now, currently, already, yet, immediately, automatically, successfully, completely, total, expect, once",
+    "stay": "still",
+    "mount two node": "mount twice",
+    "mount exactly one node": "mount exactly once, mount only once",
+    "downtime": "recovery time",
+    "NODE rejoin": "NODE online, NODE still online",
     "NODE power cut": "NODE fail, NODE down, NODE kill, NODE lose, NODE unplug, NODE offline, NODE go offline, "
     "NODE power cut by fence device",
     "NODE power_on": "NODE back, NODE online, NODE up, NODE restore, NODE healthy, NODE heal",
