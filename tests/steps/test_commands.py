@@ -196,7 +196,7 @@ def test_fails_over(context, reply):
     reply("rs-01")  # restarted in place
     red(failover.fails_over, context, "web", None, SOON, match="another node than rs-01")
     red(failover.fails_over, context, None, B, SOON)
-    red(failover.fails_over, context, None, A, SOON, match="ran on rs-01 already")
+    red(failover.fails_over, context, None, A, SOON, match="ran on rs-01 already.*first meaning.*serves now")
     reply("rs-02")
     green(failover.fails_over, context)
     green(failover.fails_over, context, None, B)

@@ -156,6 +156,12 @@ def _quick_reboot_hint(history: History, window: Expectation, service: str) -> s
     return ""
 
 
+_ROLES_STAY = (
+    '; roles such as "the active node" and "the standby" keep their first meaning, and "the node that serves now" '
+    "follows the service"
+)
+
+
 def _owner_at(history: History, service: str, ns: int) -> str | None:
     """Return the node that gave the last good reply until ``ns``."""
     reply = _last_reply(history, service, ns)
@@ -172,7 +178,7 @@ def fails_over(history: History, window: Expectation, service: str, node: str | 
     if old is None:
         return Observation(f"a failover of {service}", doubt="no node had answered for it before the fault")
     if node == old:
-        return Observation(what, detail=f"it ran on {node} already when the last fault began")
+        return Observation(what, detail=f"it ran on {node} already when the last fault began{_ROLES_STAY}")
     return _takeover(
         history, window, what, service, window.earliest_ns, lambda new: new not in ("", old) and node in (None, new)
     )
@@ -188,7 +194,7 @@ def relocates(history: History, window: Expectation, service: str, node: str) ->
         replies = good_replies(history, service, since_ns)
         elsewhere = first(reply for reply in replies if responder(history, reply) not in (None, node))
         if elsewhere is None:
-            return Observation(what, detail=f"it never left {node}, where it ran already")
+            return Observation(what, detail=f"it never left {node}, where it ran already{_ROLES_STAY}")
         since_ns = elsewhere.sent_ns
     return _takeover(history, window, what, service, since_ns, node.__eq__)
 
