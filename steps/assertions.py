@@ -165,9 +165,17 @@ def rejoins(context: ScenarioContext, node: str, seconds: str) -> None:
 @then_now_or_within("all nodes are online")
 @detects(Harm.NO_RECOVERY)
 def all_online(context: ScenarioContext, seconds: str | None = None) -> None:
+    """Assert that every member is online. Like ``crm_mon``, this does not count one in standby or maintenance."""
+
     def problem() -> str:
         members = context.cluster.topology.cluster_nodes
-        return next((f"{name}: {why}" for name in members if (why := _why_offline(context, name))), "")
+        for name in members:
+            if why := _why_offline(context, name):
+                return f"{name}: {why}"
+        for member in context.cluster.state().members:
+            if member.name in members and (member.standby or member.maintenance):
+                return f"{member.name}: it is in {'standby' if member.standby else 'maintenance'}"
+        return ""
 
     Scenario(context).expect_state(problem, "all members online", within_s=optional_seconds(seconds), is_recovery=True)
 
@@ -179,7 +187,9 @@ def _why_offline(context: ScenarioContext, node: str) -> str:
     has_vote = cluster.topology.stack.on_corosync and node in cluster.topology.cluster_nodes
     view = cluster.agents.quorum_of(node)
     if (has_vote and not view) or (view and not view["quorate"]):
-        return "it has no quorum"
+        if "quorum" in cluster.topology.stack.abilities:
+            return "it has no quorum"
+        return "its cluster software is not running, or is in a fault state"
     # Pacemaker lists a node as online and pending while only its Corosync runs.
     online = (member.name for member in cluster.state().members if member.online and not member.pending)
     return "" if node in online else "the cluster does not list it as online"

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from fenceline.api.scenario import Scenario
-from fenceline.api.step_patterns import given, optional_seconds, phrase, then, then_now_or_within
+from fenceline.api.step_patterns import given, optional_seconds, phrase, sole_service, then, then_now_or_within
 from fenceline.model.verdict import Harm
 from fenceline.scenario.context import ScenarioContext
 from fenceline.scenario.step_requirements import detects, needs
@@ -11,6 +11,7 @@ from fenceline.scenario.step_requirements import detects, needs
 
 @then_now_or_within("exactly one node owns the VIP")
 @then_now_or_within("exactly one node owns the VIP of <service>")
+@sole_service("address", 'the VIP of "{}"')
 def one_vip_owner(context: ScenarioContext, service: str | None = None, seconds: str | None = None) -> None:
     """Assert that one running node has all addresses of the service, and that no other powered node has any.
 
@@ -21,6 +22,7 @@ def one_vip_owner(context: ScenarioContext, service: str | None = None, seconds:
 
 @then_now_or_within("the file system is mounted on exactly one node")
 @then_now_or_within("the file system of <service> is mounted on exactly one node")
+@sole_service("mount", 'the file system of "{}"')
 def one_mount(context: ScenarioContext, service: str | None = None, seconds: str | None = None) -> None:
     """Like ``one_vip_owner``, for the file systems of the service."""
     Scenario(context).expect("holds", service=service, kind="mount", within_s=optional_seconds(seconds))

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from fenceline.api.scenario import Scenario
-from fenceline.api.step_patterns import optional_seconds, phrase, then
+from fenceline.api.step_patterns import optional_seconds, phrase, sole_service, then
 from fenceline.scenario.context import ScenarioContext
 from fenceline.scenario.step_requirements import needs
 
@@ -29,6 +29,7 @@ def is_fenced_within_budget(context: ScenarioContext, node: str) -> None:
 
 
 @then(phrase("the downtime is at most <seconds>"))
+@sole_service("", 'the outage of "{}" was at most N seconds')
 def downtime_at_most(context: ScenarioContext, seconds: str) -> None:
     Scenario(context).expect_downtime(float(seconds))
 

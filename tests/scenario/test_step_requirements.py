@@ -139,6 +139,26 @@ def test_a_healing_without_a_fault_is_reported_at_collection(problems, when, the
     assert expected in reported[0] if expected else reported == []
 
 
+@pytest.mark.parametrize(
+    ("then", "instead"),
+    [
+        ("the downtime is at most 1 second", 'the outage of "web" was at most'),
+        ("node3 does not have any VIP", 'the VIP of "web"'),
+        ("node3 never has a VIP", 'the VIP of "web"'),
+        ("node3 has the VIPs within 5 seconds", 'the VIP of "web"'),
+        ("exactly one node owns the VIP", 'the VIP of "web"'),
+    ],
+)
+def test_a_step_that_may_mean_several_services_is_refused(problems, then, instead):
+    (reported,) = problems("services-3", then=then)
+    assert "any of the services web, app" in reported and instead in reported
+
+
+def test_a_step_that_names_one_of_several_services_is_accepted(problems):
+    assert problems("services-3", then='node3 never has the VIP of "app"') == []
+    assert "no service 'db9'" in problems("services-3", then='node3 never has the VIP of "db9"')[0]
+
+
 def test_a_second_topology_is_reported_at_collection(problems):
     (problem,) = problems("web-iscsi", when=f'{CUT}\n    Given the topology "web-iscsi" is up and "web" is answering')
     assert ".feature:5: a scenario has one cluster" in problem

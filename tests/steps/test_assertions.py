@@ -349,6 +349,15 @@ def test_a_pending_member_has_not_rejoined(context):
     green(assertions.rejoins, context, A, SOON)
 
 
+@pytest.mark.parametrize("state", ["standby", "maintenance"])
+def test_an_idle_member_has_rejoined_but_is_not_online(context, state):
+    green(assertions.all_online, context, SOON)
+    members = MemberState("rs-01", online=True), MemberState("rs-02", online=True, **{state: True})
+    context.cluster.stack.changes["members"] = members
+    green(assertions.rejoins, context, B, SOON)
+    red(assertions.all_online, context, SOON, match=f"rs-02: it is in {state}")
+
+
 def test_has_recovered(context):
     green(assertions.has_recovered, context, SOON)
     context.cluster.answering["web"] = False

@@ -9,8 +9,10 @@ from fenceline.core.errors import FaultError
 from fenceline.judge import History
 from fenceline.judge.expectations.decision import check_steps
 from fenceline.model.event import Expectation, FaultBegin, FaultUnconfirmed, Recovery, events_of
+from fenceline.model.load import load_topology
 from fenceline.model.verdict import Verdict
-from fenceline.steps import everyday
+from fenceline.steps import assertions, everyday, failover, ownership
+from tests.fakes import make_cluster, make_context
 from tests.steps.colours import A, B, acted, green, keep, red
 
 
@@ -42,6 +44,22 @@ def test_exactly_one_holder(context, held, hold):
         hold(node, *held, present=False)
     red(everyday.one_vip_owner, context, match="on no node")
     red(everyday.one_mount, context, match="on no node")
+
+
+def test_several_services_are_also_refused_while_running(tmp_path):
+    """A topology that the scenario provisions has no services at collection."""
+    with make_cluster(load_topology("services-3"), tmp_path) as cluster:
+        context = make_context(cluster, tmp_path, "web")
+        for step, argument in ((failover.downtime_at_most, "1"), (ownership.never_has_vip, "node node3")):
+            with pytest.raises(FaultError, match="any of the services"):
+                step(context, argument)
+
+
+def test_keepalived_has_no_quorum_to_lose(tmp_path):
+    with make_cluster(load_topology("lvs-keepalived"), tmp_path) as cluster:
+        context = make_context(cluster, tmp_path, "web")
+        cluster.quorum[cluster.topology.cluster_nodes[1]] = {"quorate": False, "members": []}
+        red(assertions.all_online, context, "1", match="not running, or is in a fault state")
 
 
 def test_no_failover(context, after_fault, reply):

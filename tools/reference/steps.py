@@ -43,7 +43,7 @@ prints `read as:` under each step that used one.
 
 | Rule | Example |
 |---|---|
-| Any voice and tense, with or without "should" | `I power off the active node`, `the service should fail over` |
+| Other voices and tenses, with or without "should" | `I power off the active node`, `the service should fail over` |
 | The field's usual synonyms | `NODE crashes` (its power is cut), `is STONITHed`, `is quorate`, `DRBD is in sync` |
 | Durations in any unit | `500ms`, `2 minutes`, `1 min 30 s`, `the failover budget` |
 | `for DURATION` after any fault | `I cut the heartbeat network of node1 for 1 minute` injects, waits and heals |
@@ -62,6 +62,10 @@ partition, and for packet faults on each network. If that outlasts the duration 
 The grammar does not guess. A step is accepted only if each of its words, negations and numbers is accounted for by
 exactly one step. Otherwise it is refused before anything runs, with the step to write instead. `the failed node` and
 `NODE fails` are refused in this way. The step that brings a topology up must be written as listed.
+
+An assertion is also refused if it says more than the listed step checks: how often (`twice`, `is fenced again`), how
+long (`still`, `was available`), how soon (`immediately`), a sum (`total`), who acts (`NODE fences`), or each of several
+nodes (`the survivors have quorum`).
 """
 
 _SETUP, _WAITING, _ANY_FAULT = "Cluster setup and expectations", "Waiting and scheduling", "Any fault, and chaos"
@@ -140,17 +144,20 @@ _TOPICS = {
     "faults with a duration have ended, and needs an earlier step with one.",
     _SERVICES: "`saw no more than a pause` needs a client machine that mounts the service, as in the topology "
     "`ha-nfs`. It checks that, since the scenario began, the client got no error and no pause above N seconds. "
-    "`the service` is the one in the first `Given` step. A step without a deadline allows its `failover_budget`. "
+    "`the service` is the one in the first `Given` step. `no failover occurs` covers all services, and `the downtime` "
+    "is refused if there are several. A step without a deadline allows its `failover_budget`. "
     "`answers within` waits until the faults have had their effects, and requires that any outage has ended by the "
     "deadline. `fails over` compares with the owner before the preceding `When` steps, or since their last recovery. "
     "`stays on` also fails if the service has left that node since the last action, unless a `fails over` or "
     "`relocates` step expected that. "
-    "It allows a restart on that node; `was not interrupted` does not. A limit on the downtime is checked "
-    "again after the last step, unless another action follows it.",
-    _CLUSTER: "",
+    "It allows a restart on that node; `was not interrupted` does not. A limit on the downtime applies to each "
+    "incident, not to their sum. It is checked again after the last step, unless another action follows it.",
+    _CLUSTER: "A node in standby or maintenance `rejoins`, but it fails `all nodes are online`, because Pacemaker does "
+    "not list it under `Online`.",
     _STATE: "These steps look at the nodes after the cluster has reacted to the faults so far. Without a deadline they "
     "first wait for a failover, a failback and the end of timed faults. With one, the state must be reached in time, "
     "and last until the cluster has settled. `has the VIP` also requires that no other node has it. "
+    '`the VIP` and `the file system` need `of "SERVICE"` if several services have one. '
     "A node that hangs still holds its VIP and mounts, and one that is off holds nothing. The cluster has quorum if "
     "a running member has. `keeps quorum` requires that one and the same node has not lost it since the preceding "
     "`When` steps.",
@@ -159,7 +166,8 @@ _TOPICS = {
     "DRBD split brain, and `announced itself` means gratuitous ARP.",
     _DATA: "These steps need a service to which a client writes numbered records, as in the topology `ledger-iscsi`, "
     "or [your own application](../how-to/own-application.md) with `records`. `more records` counts those that are "
-    "acknowledged after the last fault and the last outage, so its deadline includes the failover.",
+    "acknowledged after the last fault and the last outage, so its deadline includes the failover. `is promoted` and "
+    "`follows` are about the service in the first `Given` step.",
     _DRBD: "`DRBD has fenced the peer` waits until DRBD's `fence-peer` handler has "
     "succeeded. In `blocks behind`, a block is 4 KiB.",
     _CLUSTER_FS: "A client appends numbered records to one file through every node. A service is *frozen* "

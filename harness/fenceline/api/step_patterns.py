@@ -15,6 +15,7 @@ from pytest_bdd import parsers
 from fenceline.core.errors import FaultError
 from fenceline.faults import FAULTS
 from fenceline.judge.registry import INVARIANTS
+from fenceline.judge.timeline.resources import resource_keys
 from fenceline.model.topology import Topology
 from fenceline.model.topology_fields import NetworkRole
 from fenceline.scenario.anchors import anchor_predicate
@@ -174,6 +175,42 @@ def then_now_or_within(text: str) -> Callable[[F], F]:
         return function
 
     return register
+
+
+def sole_service(kind: Literal["address", "mount", ""], instead: str) -> Callable[[F], F]:
+    """Make a step refuse to omit its argument ``service`` if several services have a resource of ``kind``.
+
+    For "", all services count. ``instead`` is what to write, with ``{}`` for a service. Put this below ``@then``.
+    """
+
+    def check(context: Any, arguments: Mapping[str, str]) -> None:
+        names = [
+            name
+            for name, service in context.cluster.topology.services.items()
+            if not kind or any(key[0] == kind for key in resource_keys(service))
+        ]
+        if len(names) > 1 and not arguments.get("service"):
+            raise FaultError(
+                f"this may mean any of the services {', '.join(names)}; "
+                f"write one step for each that you mean, with: {instead.format(context.service)}"
+            )
+
+    def decorate(function: F) -> F:
+        @functools.wraps(function)
+        def step(context: Any, *args: Any, **kwargs: Any) -> Any:
+            __tracebackhide__ = True
+            # The services of a topology that the scenario provisions are unknown at collection.
+            check(context, inspect.signature(function).bind(context, *args, **kwargs).arguments)
+            return function(context, *args, **kwargs)
+
+        def check_all(context: Any, arguments: Mapping[str, str]) -> None:
+            check_arguments(context, arguments)
+            check(context, arguments)
+
+        vars(step)["check_arguments"] = check_all
+        return cast(F, step)
+
+    return decorate
 
 
 def optional_seconds(text: str | None) -> float | None:
