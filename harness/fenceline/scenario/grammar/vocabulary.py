@@ -6,10 +6,10 @@ entries of its value.
 
 from __future__ import annotations
 
-#: Articles and auxiliary verbs. ``restrictions`` has the cases in which their voice or tense matters.
+#: Articles, auxiliary verbs and two adverbs. ``restrictions`` has the cases in which their voice or tense matters.
 GRAMMATICAL = (
     "a an the its their is are was were be been being has have had do does did should must shall will get gets got "
-    "there then , ."
+    "there then successfully automatically , ."
 )
 #: Prepositions that only attach an argument. Unlike "to", "from", "by", "for" and "within", they give it no role.
 LINKING = "of on in at into"
@@ -34,6 +34,7 @@ SYNONYMS = {
     "two node": "more than one node, multiple node, several node, two owner, more than one owner",
     "at_most one node": "no more than one node, at most one owner",
     "exactly one node": "exactly one owner",
+    "mount two node": "mount twice",
     "always": "at all time, at any time, at any point, ever, throughout, whole time",
     "at_once": "at once, at same time, simultaneously, concurrently",
     "repeatedly": "again and again",
@@ -255,9 +256,8 @@ IDIOMS = {
 
 #: Like ``IDIOMS``, for terms that may mean something else. They lead only to a suggestion.
 HINTS = {
-    "": "now, currently, already, yet, immediately, automatically, successfully, completely, total, expect, once",
+    "": "now, currently, already, yet, immediately, completely, total, expect, once",
     "stay": "still",
-    "mount two node": "mount twice",
     "mount exactly one node": "mount exactly once, mount only once",
     "downtime": "recovery time",
     "NODE rejoin": "NODE online, NODE still online",
