@@ -148,3 +148,61 @@ def test_a_stray_reply_does_not_end_an_outage_behind_a_router():
     log = workload(during((5, 8), (8.02, 11)))
     events = [replace(event, kind="reply.routed") if event.kind == "reply" else event for event in log.events]
     assert len(routed_outages(History(events, log.topology), "web")) == 1
+
+
+DISTURBED = Impact(disturbed=frozenset({"web"}))
+
+
+def handed_over(log: Log, t: float, old: str, new: str) -> Log:
+    for node, at, is_present in ((old, t, False), (new, t + 2.9, True)):
+        log.mount(at, node, is_present).vip(at, node, is_present).listen(at, node, is_present)
+    return log
+
+
+@pytest.mark.parametrize(
+    ("case", "target", "new_owner", "impact", "second", "expected"),
+    [
+        ("the move has finished", B, B, DISTURBED, 15, [3, 6]),
+        ("it flaps after the move", B, B, DISTURBED, None, [9]),
+        ("the second comes during the move", B, B, DISTURBED, 7, [9]),
+        ("the service never arrived", B, A, DISTURBED, 15, [9]),
+        ("the move bars other nodes", B, B, DISTURBED | Impact(ineligible_for=frozenset({("web", A)})), 15, [9]),
+        ("a lasting fault restarted it in place", A, A, DISTURBED, 15, [9]),
+        ("a lasting fault drove it away", A, B, DISTURBED, 15, [9]),
+    ],
+)
+def test_a_finished_move_is_an_incident_of_its_own(case, target, new_owner, impact, second, expected):
+    log = workload(during((5, 8), (15, 19), (23, 25))).fault(5, "first", target, impact=impact, service="web")
+    handed_over(log, 5.05, A, new_owner)
+    if second:
+        log.fault(second, "second", A, id=2, impact=HARM)
+    incidents = incidents_in(log)
+    assert [round(incident.seconds) for incident in incidents] == expected
+    assert len(incidents) == 1 or incidents[1].faults == (f"second on {A}",)
+
+
+def test_a_move_does_not_split_the_incident_of_a_lasting_fault():
+    log = workload(during((2, 3), (5, 8), (15, 19))).fault(2, "lasting", A, impact=HARM)
+    handed_over(log.fault(5, "move", B, id=2, impact=DISTURBED, service="web"), 5.05, A, B)
+    assert [round(each.seconds) for each in incidents_in(log.fault(15, "third", B, id=3, impact=HARM))] == [8]
+
+
+@pytest.mark.parametrize(
+    ("case", "first", "down", "expected"),
+    [
+        ("the command's outages are over", "command", [(5, 8), (10, 11), (15, 19)], [4, 4]),
+        ("the next outage is dated before its fault", "command", [(5, 8), (14.99, 19)], [3, 4]),
+        ("the command's last outage goes on", "command", [(5, 8), (13, 19)], [9]),
+        ("a healing may cause a failback", "another fault", [(5, 8), (15, 19)], [7]),
+    ],
+)
+def test_a_fault_that_begins_as_a_command_returns(case, first, down, expected):
+    log = workload(during(*down)).fault(5, first, impact=HARM, healed=15).fault(15, "second", A, id=2, impact=HARM)
+    assert [round(incident.seconds) for incident in incidents_in(log)] == expected
+
+
+@pytest.mark.parametrize(
+    ("down", "text"), [([(5, 17)], "was down from 4.99"), ([(5, 11), (15, 21)], "was down 2 times between 4.99")]
+)
+def test_the_reason_counts_the_outages(down, text):
+    assert text in workload(during(*down)).fault(5, "a fault", A, impact=HARM).check("failover budget").reason

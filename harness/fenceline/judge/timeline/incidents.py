@@ -4,14 +4,17 @@ from __future__ import annotations
 
 from bisect import bisect_right
 from collections import defaultdict
+from dataclasses import replace
 from itertools import groupby
 
+from fenceline.judge.timeline.causes import COMMAND
 from fenceline.judge.timeline.downtime import downtime
 from fenceline.judge.timeline.fault_records import FaultRecord, fault_records
-from fenceline.judge.timeline.history import History, once_per_run
+from fenceline.judge.timeline.history import History, first, once_per_run
 from fenceline.judge.timeline.host_load import hidden_stalls, uncharged_s
-from fenceline.judge.timeline.intervals import FOREVER, IntervalSet, Span
+from fenceline.judge.timeline.intervals import FOREVER, IntervalSet, Span, to_ns
 from fenceline.judge.timeline.outages import service_outages, total_error_s
+from fenceline.judge.timeline.ownership import ownership_intervals
 from fenceline.judge.timeline.phases import DEGRADED
 from fenceline.judge.timeline.requests import DIRECT, WRITES, requests_of
 from fenceline.model.impact import Impact
@@ -35,10 +38,14 @@ def incidents_of(history: History, service: str, outages: list[Outage]) -> list[
     """Group the ordered ``outages`` of ``service`` into incidents.
 
     A new incident begins with a fault that can harm the service, if that is up and no other such fault is active.
-    One also begins with the healing after the last step.
+    A move or a command that has finished is not active. One also begins with the healing after the last step.
     """
     coupled = coupled_services(history.topology, service)
-    faults = [record for record in fault_records(history) if not record.impact.concerns_only_others(coupled)]
+    faults = [
+        replace(record, span=Span(record.span.start_ns, _finished_ns(history, record, outages)))
+        for record in fault_records(history)
+        if not record.impact.concerns_only_others(coupled)
+    ]
     # In virtual time, a fault may begin and end in the same instant.
     harmful = [record.span.widened(after_ns=1) for record in faults if record.begin.impact != Impact()]
     troubled = IntervalSet([*harmful, *map(history.span_of, outages)])
@@ -58,26 +65,43 @@ def incidents_of(history: History, service: str, outages: list[Outage]) -> list[
     ]
 
 
+def _finished_ns(history: History, record: FaultRecord, outages: list[Outage]) -> int:
+    """Return until when ``record`` joins the ``outages`` of later faults to its own."""
+    span = record.span
+    if record.begin.fault == COMMAND:
+        # The next step's fault begins as the command returns, and its outage is dated from the last good reply before.
+        certain = (outage for outage in outages if outage.start_ns + to_ns(outage.plus_minus) < span.end_ns)
+        return max([span.start_ns, *(outage.start_ns for outage in certain)])
+    # A move is healed only with its constraint, but takes nothing from the cluster once the service has arrived.
+    service, targets = str(record.begin.params.get("service")), record.begin.targets
+    if record.impact == Impact(disturbed=frozenset({service})) and len(targets) == 1:
+        owned = (held.span for held in ownership_intervals(history, service, targets[0]))
+        arrival = first(each for each in owned if each.end_ns >= span.start_ns)
+        if arrival and arrival.start_ns > span.start_ns:  # otherwise the fault hit the service on its own node
+            return min(arrival.start_ns, span.end_ns)
+    return span.end_ns
+
+
 def _incident(history: History, outages: tuple[Outage, ...], faults: list[FaultRecord], stalls: list[Span]) -> Incident:
-    first, last = outages[0], outages[-1]
-    span, seconds = Span(first.start_ns, history.span_of(last).end_ns), sum(outage.seconds for outage in outages)
+    earliest, last = outages[0], outages[-1]
+    span, seconds = Span(earliest.start_ns, history.span_of(last).end_ns), sum(outage.seconds for outage in outages)
 
     def alone_s(kind: str) -> float | None:
-        if not requests_of(history, first.service, kind):
+        if not requests_of(history, earliest.service, kind):
             return None
-        parts = downtime(history, first.service, kind)
+        parts = downtime(history, earliest.service, kind)
         return min(sum(((down.span & span).seconds * down.failed_share for down in parts), 0.0), seconds)
 
     return Incident(
-        first.service,
-        first.start_ns,
+        earliest.service,
+        earliest.start_ns,
         last.end_ns,
         seconds,
         total_error_s(outages),
         _summed_phases(outages),
-        first.owner_before,
+        earliest.owner_before,
         last.owner_after,
-        first.healing,
+        earliest.healing,
         history.time_scale,
         failed_share=seconds / span.seconds if span.length_ns else 1.0,
         outages=outages,

@@ -93,6 +93,12 @@ def _seconds_text(incident: Incident) -> str:
     return f"{'at least ' if incident.end_ns is None else ''}{incident.seconds:.3f} s"
 
 
+def _period_text(history: History, incident: Incident) -> str:
+    start, end = history.at(incident.start_ns), "the end" if incident.end_ns is None else history.at(incident.end_ns)
+    count = len(incident.outages)
+    return f"{count} times between {start} and {end}" if count > 1 else f"from {start} to {end}"
+
+
 def _judge_incidents(history: History, tally: Tally, seen: list[Incident], symptom: str) -> list[str]:
     """Judge the incidents that ``symptom`` describes. Return a text for each that passed only through exemptions."""
     overruns = []
@@ -116,8 +122,7 @@ def _judge_incidents(history: History, tally: Tally, seen: list[Incident], sympt
             suffix, obstacle = _obstacle(history, incident, counted.spans)
             kind = ("over-budget" if incident.end_ns else "never-returned") + suffix
             reason = (
-                f"{name} {symptom} from {history.at(span.start_ns)} to "
-                f"{'the end' if incident.end_ns is None else history.at(span.end_ns)}: {_seconds_text(incident)}"
+                f"{name} {symptom} {_period_text(history, incident)}: {_seconds_text(incident)}"
                 f"{' in total' if incident.seconds < span.seconds else ''}{exempt and f', of which {exempt}'}, "
                 f"budget {allowed_s:g} s{obstacle}{remark}"
             )
