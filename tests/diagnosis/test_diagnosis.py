@@ -9,8 +9,10 @@ from dataclasses import replace
 import pytest
 import yaml
 
+from fenceline.diagnosis.failure import failure_of
 from fenceline.diagnosis.new_lines import NewLines
 from fenceline.diagnosis.node_settings import NodeSettings
+from fenceline.diagnosis.opening import diagnose
 from fenceline.judge.timeline.intervals import Span
 from fenceline.model.event import Event
 from fenceline.report.explanation.account import explain
@@ -76,3 +78,19 @@ def test_a_setting_comes_from_the_running_software_of_the_right_node(tmp_path):
     settings = NodeSettings(tmp_path, (A, B))
     assert (settings.quote("", "token"), settings.quote("a.conf", "token")) == ("`token 3`", "`token: 2` in a.conf")
     assert settings.quote("", "token", node=B) == ""
+
+
+@pytest.mark.integration
+def test_each_failover_of_an_incident_has_its_own_waits(tmp_path):
+    run = causes.load("switchover-then-cut", tmp_path)
+    switchover, cut = run.judgement.incidents
+    both = replace(cut, start_ns=switchover.start_ns, outages=switchover.outages + cut.outages)
+    cause, _ = diagnose(failure_of(replace(run, judgement=replace(run.judgement, incidents=(both,)))))
+    assert cause.text == "for 25.3 s, the replicas waited for the leader key of db1 to expire"
+
+
+@pytest.mark.integration
+def test_the_wait_for_the_key_of_a_leader_that_gave_up_its_address_is_detection(tmp_path):
+    _, cut = causes.load("switchover-then-cut", tmp_path).judgement.incidents
+    seconds = {phase.name: round(phase.seconds) for phase in cut.phases}
+    assert (seconds["detect"], seconds["quorum"]) == (26, 0)

@@ -7,18 +7,19 @@ the VIP where a check says that the node is the primary. A provisioned cluster h
 from __future__ import annotations
 
 from abc import abstractmethod
-from collections.abc import Iterator, Mapping
-from dataclasses import dataclass
+from collections.abc import Callable, Iterable, Iterator, Mapping
+from dataclasses import dataclass, replace
 
 from fenceline.applications.seeding import seed_daemon
 from fenceline.core.errors import ClusterError
 from fenceline.diagnosis.base import Cause, Wait
 from fenceline.diagnosis.failure import Failure, cited
 from fenceline.guest.seed import SeedDisk
-from fenceline.judge.timeline.history import times_of
-from fenceline.judge.timeline.intervals import Span
+from fenceline.judge.timeline.history import first_ns, times_of
+from fenceline.judge.timeline.intervals import FOREVER, Span
 from fenceline.judge.timeline.resources import vip_key
 from fenceline.model.addressing import address, device, vip_with_prefix
+from fenceline.model.event import PoweredOff
 from fenceline.model.replicating_stack import ADVERT_INTERVAL_S
 from fenceline.model.topology import Topology
 from fenceline.stacks.base import SessionStack
@@ -209,15 +210,36 @@ vrrp_instance primary {{
 """
 
 
+def waits_by_failover(failure: Failure, waits: Callable[[Failure], Iterable[Wait]]) -> Iterator[Wait]:
+    """Yield the ``waits`` of each failover in the incident of ``failure``. Each has its own primary and promotion."""
+    incident = failure.incident
+    if incident is None or not incident.outages:
+        yield from waits(failure)
+        return
+    outages = [outage for outage in incident.outages if outage.start_ns < failure.end_ns] or [incident.outages[0]]
+    begin = 0
+    for end, outage in enumerate(outages, 1):
+        is_last = end == len(outages)
+        if is_last or outage.owner_after != outage.owner_before:
+            part = replace(incident, start_ns=outages[begin].start_ns, outages=tuple(outages[begin:end]))
+            end_ns = failure.end_ns if is_last else failure.history.span_of(outage).end_ns
+            period = Span(part.start_ns, FOREVER if is_last else end_ns)
+            for wait in waits(replace(failure, incident=part, end_ns=end_ns)):
+                yield replace(wait, span=wait.span & period)
+            begin = end
+
+
 def vip_waits(failure: Failure, primary: str, since: Span) -> Iterator[Wait]:
-    """Yield the time ``since`` its promotion in which the new ``primary`` did not have the VIP."""
+    """Yield the time ``since`` its promotion until the new ``primary`` had the VIP, or lost power."""
     if failure.history.topology.stack.leader_command:  # the address does not follow it
         return
     held = failure.history.held(vip_key(failure.history.topology.services[failure.service]), primary)
     lines = failure.new_lines.ranked(failure.span, primary)
     said = cited(next((line for line in lines if "keepalived" in (line.source + line.line).lower()), None))
     settings = failure.settings.quote("keepalived.conf", "script", "interval", "rise", "advert_int", node=primary)
-    for span in times_of(held).complement() & [since]:
+    taken_ns = min((span.start_ns for span in times_of(held) & [since]), default=FOREVER)
+    off_ns = first_ns(failure.history.of(PoweredOff, primary, since))
+    if (span := since & Span(end_ns=min(taken_ns, off_ns))).length_ns:
         cause = Cause(
             "address-not-moved",
             f"{primary} had been promoted, but keepalived had not given it the address{said}",

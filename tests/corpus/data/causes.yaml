@@ -196,3 +196,9 @@ two-faults-on-lvs:
 sticky-clients:
   names: ["persistence_timeout"]
   omits: ["had not removed"]
+switchover-then-cut:
+  names: ["the leader key of db1 to expire"]
+  omits: ["keepalived"]
+standby-with-a-spare:
+  names: []
+  omits: ["could not fail over"]

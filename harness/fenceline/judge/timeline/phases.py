@@ -118,6 +118,9 @@ class Failover:
         losses = [held.end for held in resources if held.ended is Ended.OFF and held.span.end_ns in self._span]
         if stop_begun and losses:
             yield "stop", _earliest([dropped, wanted_fenced, *losses])  # the stop blocked until its node was lost
+        if released and noticed is released and not (stop_begun or failed) and self._has_membership:
+            # An owner that is cut off may give up by itself. The survivors still wait for their timeout.
+            yield "detect", _earliest([dropped, wanted_fenced]) if dropped else None
         yield "quorum", self._quorate(dropped)
         yield "decide", stop_begun
         yield from (("stop", edge) for edge in releases if stop_begun or released)

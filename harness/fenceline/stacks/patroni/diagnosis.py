@@ -11,7 +11,7 @@ from fenceline.judge.timeline.history import first, first_ns, times_of
 from fenceline.judge.timeline.intervals import FOREVER, Span
 from fenceline.model.event import Event, PoweredOff
 from fenceline.model.node_logs import LIVE
-from fenceline.stacks.replicating import vip_waits
+from fenceline.stacks.replicating import vip_waits, waits_by_failover
 
 _PROMOTED = "promoted self to leader|acquired session lock as a leader"
 _REFUSED_REPLICA = "could not connect to the primary server.*FATAL:(?!.*database system is)"
@@ -61,6 +61,9 @@ class PatroniDiagnosis(Diagnosis):
         return self.failure.settings.quote(_SOURCES, *keys, node=node, section="^(?!bootstrap)")
 
     def waits(self) -> Iterator[Wait]:
+        return waits_by_failover(self.failure, lambda failover: PatroniDiagnosis(failover)._failover_waits())
+
+    def _failover_waits(self) -> Iterator[Wait]:
         failure, owner = self.failure, self.failure.old_owner
         promotion = first(failure.logged(_PROMOTED, span=failure.outage))
         leaderless = Span(failure.outage.start_ns, promotion.t_ns if promotion else FOREVER)
@@ -69,7 +72,7 @@ class PatroniDiagnosis(Diagnosis):
         yield from self._refusals(leaderless & failure.outage)
         yield from self._without_etcd(leaderless & failure.outage)
         retries = failure.logged(
-            "starting (?:primary after failure|as readonly)|before failing over|crash recov", owner
+            "starting (?:primary after failure|as readonly)|before failing over|crash recov", owner, failure.outage
         )
         if retries and not self.history.boots(owner or "", failure.span):
             timeout = self._settings("(?:primary|master)_start_timeout") or "`primary_start_timeout` (default 300 s)"

@@ -12,7 +12,7 @@ from fenceline.judge.timeline.history import first, first_ns
 from fenceline.judge.timeline.intervals import FOREVER, Span
 from fenceline.model.event import LoggedLine, Request, Resumed, events_of
 from fenceline.model.node_logs import LIVE
-from fenceline.stacks.replicating import vip_waits
+from fenceline.stacks.replicating import vip_waits, waits_by_failover
 
 
 class SentinelDiagnosis(Diagnosis):
@@ -32,6 +32,9 @@ class SentinelDiagnosis(Diagnosis):
         return self.failure.settings.quote(f"^{LIVE}", *keys, node=node)
 
     def waits(self) -> Iterator[Wait]:
+        return waits_by_failover(self.failure, lambda failover: SentinelDiagnosis(failover)._failover_waits())
+
+    def _failover_waits(self) -> Iterator[Wait]:
         failure, owner = self.failure, self.failure.old_owner
         since = failure.outage.widened(SECOND)
         suspicions = [line for line in failure.logged(r"^\+sdown master", span=since) if line.node != owner]

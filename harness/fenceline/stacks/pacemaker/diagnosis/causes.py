@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterator
-from itertools import combinations, pairwise
+from itertools import chain, combinations, pairwise
 
 from fenceline.core.clock import SECOND
 from fenceline.diagnosis.base import Cause, Diagnosis, Wait, listed
@@ -16,6 +16,7 @@ from fenceline.judge.timeline.history import first, times_of
 from fenceline.judge.timeline.impairment import impact_at
 from fenceline.judge.timeline.intervals import FOREVER, Span
 from fenceline.judge.timeline.node_states import OFF, QUORUM
+from fenceline.judge.timeline.ownership import ownership_intervals
 from fenceline.judge.timeline.resources import describe_start, ownership_keys
 from fenceline.model.booleans import PACEMAKER
 from fenceline.model.event import PoweredOff, View
@@ -342,9 +343,19 @@ class PacemakerDiagnosis(Diagnosis):
                     said = failure.complaint(since, node, ("sbd", "pacemaker"))
                     yield Cause("pacemaker-not-started", f"{node} booted, but Pacemaker did not start there{said}")
         yield from self._service.obstacles(failure.end_ns)
-        for node in self._cib.online_nodes():
-            for reason in self._service.why_not_on(self._service.placement, node, failure.end_ns):
-                yield Cause(reason.name, f"the service could not fail over, because {reason.text}", reason.settings)
+        yield from self._why_no_failover()
+
+    def _why_no_failover(self) -> Iterator[Cause]:
+        """Yield why nodes were ineligible, unless the service was running and had a node to fail over to."""
+        at_ns, name, service = self.failure.end_ns, self.failure.service, self._service
+        reasons = {node: list(service.why_not_on(service.placement, node, at_ns)) for node in self._cib.online_nodes()}
+        owners = {
+            node for node in reasons if times_of(ownership_intervals(self.history, name, node)).holds_at(at_ns - 1)
+        }
+        if owners and any(not reasons[node] for node in reasons.keys() - owners):
+            return
+        for reason in chain.from_iterable(reasons.values()):
+            yield Cause(reason.name, f"the service could not fail over, because {reason.text}", reason.settings)
 
     def why_not_moved(self) -> Iterator[Cause]:
         at_ns = self.failure.problem.end_ns
