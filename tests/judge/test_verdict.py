@@ -298,6 +298,21 @@ def test_a_log_without_an_end_is_broken_but_hides_no_violation():
     assert judged(log.mount(20, A)).verdict is FAIL
 
 
+@pytest.mark.parametrize(
+    ("why", "action", "ok", "expected"),
+    [
+        ("power_off", "on", True, [7.1]),
+        ("power_off", "off", True, [7.1]),
+        ("power_off", "status", True, []),
+        ("power_off", "off", False, []),
+        ("fence", "on", True, [5.0]),
+    ],
+)
+def test_the_fencing_of_a_node_that_is_off_counts_once(why, action, ok, expected):
+    log = Log().baseline().ready().off(5, A, why).bmc(7, A, action, ok=ok).bmc(8, A, action, ok=ok).end(10)
+    assert judged(log).figures["fenced"] == [{"node": A, "at_s": at_s} for at_s in expected]
+
+
 def test_the_figures():
     figures = judged(green()).figures
     assert (figures["requests"], figures["requests_failed"]) == (1150, 155)

@@ -7,7 +7,7 @@ from typing import Any
 from fenceline.core.clock import SECOND
 from fenceline.judge.side_clients import endpoint_incidents, routed_incidents
 from fenceline.judge.timeline.fault_records import fault_records
-from fenceline.judge.timeline.fencings import fencing_events
+from fenceline.judge.timeline.fencings import fenced_nodes
 from fenceline.judge.timeline.history import History
 from fenceline.judge.timeline.records import lost_records, recovery_point, writes_to
 from fenceline.judge.timeline.redundancy import redundancy
@@ -68,7 +68,7 @@ def run_figures(history: History) -> dict[str, Any]:
         ],
         **({"endpoints": endpoints} if endpoints else {}),
         **({"bystanders": bystanders} if bystanders else {}),
-        "fenced": [{"node": event.node, "at_s": since_start_s(event.t_ns)} for event in fencing_events(history)],
+        "fenced": [{"node": node, "at_s": since_start_s(at_ns)} for at_ns, node in fenced_nodes(history)],
         "acknowledged_lost": {name: len(lost_records(history, name)) for name in services if writes_to(history, name)},
         "data_loss": {name: point for name, _ in databases(history) if (point := recovery_point(history, name))},
         "faults": [

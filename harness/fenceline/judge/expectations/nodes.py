@@ -6,6 +6,7 @@ from collections.abc import Callable, Iterator, Sequence
 from typing import Any
 
 from fenceline.judge.expectations.predicates import Mode, Observation, Watch, predicate
+from fenceline.judge.timeline.fencings import stop_confirmed_by
 from fenceline.judge.timeline.history import History, first
 from fenceline.judge.timeline.intervals import Ended, Key, Span
 from fenceline.judge.timeline.node_states import ON
@@ -14,7 +15,6 @@ from fenceline.judge.timeline.resources import describe_resource, ownership_keys
 from fenceline.model.event import (
     ConsideredFenced,
     DeviceReply,
-    DeviceRequest,
     DrbdBacklog,
     DrbdConnection,
     DrbdDisk,
@@ -24,7 +24,6 @@ from fenceline.model.event import (
     E,
     Event,
     Expectation,
-    Power,
     PoweredOff,
     View,
     is_event,
@@ -78,22 +77,13 @@ def _fencings(history: History, window: Expectation, node: str | None) -> Iterat
 
     Fencing a node that is off cuts no power, so the report of its fence device or of the cluster counts instead.
     """
-
-    def was_off(name: str, at_ns: int) -> bool:
-        last = history.last(Power, name, at_ns - 1)
-        return isinstance(last, PoweredOff) and not is_fencing(last)
-
     for event in history.events_of("power.off", "scsi.key", "fenced", "bmc.done"):
         target = _target(event)
         if isinstance(event, ConsideredFenced) and not history.topology.has_virtual_hardware:
             # The node may be back before its power cut is known.
             is_fenced = bool(history.of(PoweredOff, target, Span(window.since_ns, window.t_ns)))
-        elif isinstance(event, ConsideredFenced):
-            is_fenced = was_off(target, event.t_ns)
-        elif isinstance(event, DeviceReply):
-            # To reboot a node that is off, an agent only switches it on. It may be running before the reply.
-            request = history.last(DeviceRequest, target, event.t_ns) or event
-            is_fenced = event.ok and (event.cuts_power or event.action == "on") and was_off(target, request.t_ns)
+        elif isinstance(event, ConsideredFenced | DeviceReply):
+            is_fenced = stop_confirmed_by(history, event) is not None
         else:
             is_fenced = is_fencing(event)
         if is_fenced and node in (None, target):

@@ -15,6 +15,7 @@ from fenceline.model.event import (
     DiskWrite,
     Event,
     NodeEvent,
+    Power,
     PoweredOff,
     ScsiKey,
     is_fencing,
@@ -110,6 +111,29 @@ def fencings(history: History) -> list[Fencing]:
         if not any(reply.t_ns in span.widened(DEVICE_TOLERANCE_NS, timeout_ns) for span in spans):
             result.append(Fencing(reply.node, reply.t_ns, reply.t_ns, (reply,), was_off=True))
     return sorted(result, key=lambda fencing: fencing.at_ns)
+
+
+def stop_confirmed_by(history: History, report: ConsideredFenced | DeviceReply) -> PoweredOff | None:
+    """Return the earlier loss of power, if ``report`` is that of the fencing of a node that was off already."""
+    if isinstance(report, ConsideredFenced):
+        node, at_ns = report.target, report.t_ns
+    elif report.ok and (report.cuts_power or report.action == "on"):
+        # To reboot a node that is off, an agent only switches it on. It may be running before the reply.
+        node, at_ns = report.node, (history.last(DeviceRequest, report.node, report.t_ns) or report).t_ns
+    else:
+        return None
+    last = history.last(Power, node, at_ns - 1)
+    return last if isinstance(last, PoweredOff) and not is_fencing(last) else None
+
+
+def fenced_nodes(history: History) -> list[tuple[int, str]]:
+    """Return (time, node) for each fencing, in order. A node that was off already counts once while it stays off."""
+    confirmed: dict[tuple[str, int], int] = {}
+    for report in history.events_of("fenced", "bmc.done"):
+        if isinstance(report, ConsideredFenced | DeviceReply) and (stop := stop_confirmed_by(history, report)):
+            confirmed.setdefault((stop.node, stop.t_ns), report.t_ns)
+    found_off = ((at_ns, node) for (node, _), at_ns in confirmed.items())
+    return sorted([*((event.t_ns, event.node) for event in fencing_events(history)), *found_off])
 
 
 def _first_request(history: History, cut: PoweredOff) -> Event | None:
