@@ -323,7 +323,7 @@ def test_an_earlier_health_check_does_not_date_a_recovery(context):
     acted(context)
     context.cluster.problems()
     context.clock.sleep(30)
-    with pytest.raises(Undecided, match="move this step up"):
+    with pytest.raises(Undecided, match="may have been so within the 10 s allowed.*move this step up"):
         assertions.has_recovered(context, "10")
 
 

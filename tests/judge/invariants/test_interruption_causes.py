@@ -715,9 +715,11 @@ def test_the_reason_names_an_interruption_without_a_cause():
     assert "before any fault" in end_and_check(restarted_in_place(base(), 20, A)).reason
     assert "though hang on rs-01 had interrupted it already" in end_and_check(flapping(3)).reason
     assert (
-        "config-change does not affect this service"
+        "no fault explains it (active: config-change)"
         in end_and_check(moved(base().fault(10, "config-change", impact=HARMLESS), 40, A, B)).reason
     )
+    healed = base().fault(10, "config-change", impact=HARMLESS, healed=39)
+    assert "(already over: config-change)" in end_and_check(moved(healed, 40, A, B)).reason
     assert "never ran fully again" in end_and_check(base().listen(20, A, False)).reason
 
 

@@ -869,7 +869,7 @@ def test_the_cause_of_a_move_affects_the_new_node_only_briefly(silent, verdict):
     log.quorum(11, B, True, B).mount(13, B).vip(13.2, B).listen(13.9, B).good(14, silent, B)
     result = log.bad(silent, silent + 5).good(silent + 5, 70, B).end(70).check("failover budget")
     assert result.verdict is verdict, result.reason
-    assert "does not affect this service" in result.reason or verdict is PASS
+    assert "no fault explains it (" in result.reason or verdict is PASS
 
 
 @pytest.mark.parametrize(

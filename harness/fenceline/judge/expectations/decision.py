@@ -55,6 +55,9 @@ def decide(history: History, expectation: Expectation) -> Outcome:
     if expectation.seconds is None:
         return Outcome(Verdict.FAIL, f"expected {seen.what}{detail} ({taken.seconds:.1f} s after {origin})", seen)
     verdict, remark = judge_objective(history, [*earlier, taken], expectation.seconds, seen.error_ns / SECOND)
+    if seen.at_ns is not None and seconds - seen.error_ns / SECOND <= expectation.seconds:
+        message = f"{seen.what}: seen {seconds:.1f} s after {origin}, but it may have been so within the "
+        return Outcome(Verdict.UNKNOWN, f"{message}{expectation.seconds:g} s allowed{detail}{hint}", seen)
     message = f"{seen.what}: not within {expectation.seconds:g} s of {origin}"
     message += "" if seen.at_ns is None else f", but after {seconds:.1f} s"
     message += remark + detail + hint

@@ -13,7 +13,7 @@ from fenceline.judge.check_results import Tally
 from fenceline.judge.exemptions.interruptions import failback, interruption_exemptions, only_paused, return_ns
 from fenceline.judge.exemptions.scenario import expected_outage
 from fenceline.judge.registry import invariant
-from fenceline.judge.timeline.causes import Cause, Split, causes_of, describe_causes
+from fenceline.judge.timeline.causes import Cause, Split, causes_of, describe_unrelated
 from fenceline.judge.timeline.history import History
 from fenceline.judge.timeline.interruption_causes import faults_behind, lost_carrier, splits_behind, was_moved_by_hand
 from fenceline.judge.timeline.intervals import Span
@@ -153,7 +153,5 @@ def _why_not(history: History, interruption: Interruption, used_causes: list[Cau
         return "unwanted-failback", f"without a cause: {returned}, and its failover domain {rule}"
     if interruption.start_ns < history.first_fault_ns:
         return "before-any-fault", "before any fault"
-    titles = describe_causes(causes_of(history).active_at(interruption.start_ns))
-    return "no-cause", (
-        f"without a cause: {titles} does not affect this service" if titles else "without a cause: no fault was active"
-    )
+    nearby = causes_of(history).active_at(interruption.start_ns)
+    return "no-cause", f"without a cause: {describe_unrelated(nearby, interruption.start_ns)}"

@@ -300,6 +300,14 @@ class Causes:
         return sorted(cuts)
 
 
+def describe_unrelated(causes: list[Cause], ns: int) -> str:
+    """Return a clause which says that ``causes`` do not explain what began at ``ns``, and which of them had ended."""
+    active = describe_causes([cause for cause in causes if cause.record.span.end_ns > ns])
+    ended = describe_causes([cause for cause in causes if cause.record.span.end_ns <= ns])
+    lists = "; ".join(filter(None, [active and f"active: {active}", ended and f"already over: {ended}"]))
+    return f"no fault explains it ({lists})" if lists else "no fault was active"
+
+
 def describe_causes(causes: list[Cause]) -> str:
     """Return the distinct titles of ``causes`` for a message."""
     return " and ".join(dict.fromkeys(cause.title for cause in causes))

@@ -5,7 +5,7 @@ from __future__ import annotations
 from fenceline.judge.check_results import Tally, judge_duration
 from fenceline.judge.exemptions.availability import cannot_run
 from fenceline.judge.exemptions.scenario import expected_outage
-from fenceline.judge.timeline.causes import Cause, causes_of, describe_causes
+from fenceline.judge.timeline.causes import Cause, causes_of, describe_unrelated
 from fenceline.judge.timeline.history import History
 from fenceline.judge.timeline.intervals import FOREVER, Ended, Span, to_ns
 from fenceline.judge.timeline.outages import service_outages
@@ -130,7 +130,7 @@ def _report(
     *nodes: str,
 ) -> None:
     verdict, remark = judge_duration(history, spans, allowed_s)
-    faults = f"{describe_causes(nearby)} does not affect this service" if nearby else "no fault was active"
+    faults = describe_unrelated(nearby, spans[0].start_ns)
     reason = f"{name} {symptom}, though {faults}, and none of its resources had stopped{remark}"
     kind = "silent-node" if nodes else "unexplained"
     tally.add(verdict, Span(spans[0].start_ns, spans[-1].end_ns), reason, kind=kind, service=name, nodes=nodes)
