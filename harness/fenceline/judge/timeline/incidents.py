@@ -5,7 +5,7 @@ from __future__ import annotations
 from bisect import bisect_right
 from collections import defaultdict
 from dataclasses import replace
-from itertools import groupby
+from itertools import combinations, groupby
 
 from fenceline.judge.timeline.causes import COMMAND
 from fenceline.judge.timeline.downtime import downtime
@@ -44,7 +44,7 @@ def incidents_of(history: History, service: str, outages: list[Outage]) -> list[
     faults = [
         replace(record, span=Span(record.span.start_ns, _finished_ns(history, record, outages)))
         for record in fault_records(history)
-        if not record.impact.concerns_only_others(coupled)
+        if not record.impact.concerns_only_others(coupled) and not _precedes_failback(history, record, outages)
     ]
     # In virtual time, a fault may begin and end in the same instant.
     harmful = [record.span.widened(after_ns=1) for record in faults if record.begin.impact != Impact()]
@@ -63,6 +63,19 @@ def incidents_of(history: History, service: str, outages: list[Outage]) -> list[
         _incident(history, tuple(group), [each for each in faults if each.span.end_ns >= since_ns], stalls(since_ns))
         for (since_ns, _), group in groupby(outages, beginning)
     ]
+
+
+def _precedes_failback(history: History, record: FaultRecord, outages: list[Outage]) -> bool:
+    """Return whether ``record`` is a command, and the next outage a failback, which belongs to the earlier incident.
+
+    Otherwise a command that only looks at the cluster would give the failback a budget of its own.
+    """
+    outage = first(each for each in outages if history.span_of(each).end_ns > record.span.start_ns)
+    if record.begin.fault != COMMAND or outage is None or outage is outages[0]:
+        return False
+    preferred = history.topology.preferred_nodes(outage.service)
+    is_return = any(pair == (outage.owner_after, outage.owner_before) for pair in combinations(preferred, 2))
+    return is_return and history.topology.services[outage.service].domain.failback
 
 
 def _finished_ns(history: History, record: FaultRecord, outages: list[Outage]) -> int:
