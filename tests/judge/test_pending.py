@@ -82,8 +82,8 @@ def test_a_failover_that_is_over_has_settled():
             add_fault(base().good(0, 5, A), 5, "power-off", A, lost=[A]).off(5.01, A, "power_off"),
             5.5,
             [
-                ("power-off on rs-01, which may not have shown yet", 9.22),
-                ("the stop of rs-01, which may not have shown yet", 6.51),
+                ("a possible effect of power-off on rs-01", 9.22),
+                ("a possible effect of the stop of rs-01", 6.51),
                 ("an answer of web, which rs-01 had", 15.02),
             ],
         ),
@@ -94,7 +94,7 @@ def test_a_failover_that_is_over_has_settled():
             "it was fenced without a cause",
             base().good(0, 11.5, A).off(11.5, A),
             12,
-            [("the stop of rs-01, which may not have shown yet", 13.0)],
+            [("a possible effect of the stop of rs-01", 13.0)],
         ),
         ("and another one has answered", base().good(0, 11.5, A).off(11.5, A).good(11.6, 12, B), 12, []),
         ("the fenced node did not serve", base().good(0, 12, A).off(11.5, B), 12, []),
@@ -129,7 +129,7 @@ def test_a_failover_that_is_over_has_settled():
             "the standby was cut off a moment ago",
             add_fault(base().good(0, 12, A), 5, "cut-off", B, lost=[B]),
             8,
-            [("cut-off on rs-02, which may not have shown yet", 9.22)],
+            [("a possible effect of cut-off on rs-02", 9.22)],
         ),
         ("and is fenced already", add_fault(base().good(0, 12, A), 5, "cut-off", B, lost=[B]).off(7, B), 8, []),
         ("and nothing came of it", add_fault(base().good(0, 12, A), 5, "cut-off", B, lost=[B]), 9.3, []),
@@ -137,7 +137,7 @@ def test_a_failover_that_is_over_has_settled():
             "an even split that nobody has decided yet",
             add_fault(base().good(0, 12, A), 5, "network-cut", A, B, dead_links=APART),
             8,
-            [("network-cut on rs-01, rs-02, which may not have shown yet", 9.22)],
+            [("a possible effect of network-cut on rs-01, rs-02", 9.22)],
         ),
         # Regression on emulated machines: half a minute of waiting for the node that had fenced its peer.
         (
@@ -150,13 +150,13 @@ def test_a_failover_that_is_over_has_settled():
             "healed at once, before it was noticed",
             add_fault(base().good(0, 12, A), 5, "cut-off", B, lost=[B], healed=5.6),
             7,
-            [("cut-off on rs-02, which may not have shown yet", 9.22)],
+            [("a possible effect of cut-off on rs-02", 9.22)],
         ),
         (
             "a daemon of the standby dies",
             add_fault(base().good(0, 12, A), 5, "daemon-kill", B, victims=[B]),
             7,
-            [("daemon-kill on rs-02, which may not have shown yet", 9.22)],
+            [("a possible effect of daemon-kill on rs-02", 9.22)],
         ),
         ("a fault without impact is not waited for", add_fault(base().good(0, 12, A), 5, "config-change"), 5.5, []),
         (
@@ -169,7 +169,7 @@ def test_a_failover_that_is_over_has_settled():
             "a disturbed service shows within a client's timeout",
             add_fault(base().good(0, 12, A), 5, "service-kill", A, healed=5.1, disturbed=["web"]),
             6,
-            [("service-kill on rs-01, which may not have shown yet", 6.52)],
+            [("a possible effect of service-kill on rs-01", 6.52)],
         ),
         (
             "and no longer",
@@ -342,7 +342,7 @@ def test_a_declared_delay_does_not_move_the_deadline():
 
 def test_detection_time_applies_without_fencing_too():
     log = add_fault(base(topology(fencing="none")).good(0, 12, A), 5, "cut-off", B, lost=[B])
-    assert pending_at(log, 8) == [("cut-off on rs-02, which may not have shown yet", 9.22)]
+    assert pending_at(log, 8) == [("a possible effect of cut-off on rs-02", 9.22)]
 
 
 def test_events_that_may_change_what_is_pending():
@@ -370,7 +370,7 @@ def test_two_cuts_that_split_the_cluster_only_together_are_waited_for():
     log = add_fault(base(parse_topology(raw, "a test")).good(0, 12, A), 2, "first-cut", dead_links=APART)
     assert pending_at(log, 3) == []
     add_fault(log, 11, "second-cut", id=2, dead_links=[("ring1", A, B)])
-    assert [description for description, _ in pending_at(log, 12)] == ["second-cut, which may not have shown yet"]
+    assert [description for description, _ in pending_at(log, 12)] == ["a possible effect of second-cut"]
 
 
 def test_a_slow_takeover_in_a_split_without_fencing_is_waited_for():

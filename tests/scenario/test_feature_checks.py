@@ -77,6 +77,17 @@ def test_a_scenario_with_a_misspelt_header_does_not_vanish(check):
     assert problem.startswith("3: this step would not run")
 
 
+def test_a_wrong_given_step_does_not_make_correct_steps_look_wrong(check):
+    text = 'Feature: F\nScenario: S\nGiven the cluster "web-iscsi" is fine\nWhen I power off rs-01\n'
+    assert [problem[:16] for problem in check(text)] == ["3: unknown step:"]
+
+
+def test_an_unknown_node_is_named(tmp_path):
+    (path := tmp_path / "x.feature").write_text(f"Feature: F\nScenario: S\n{UP}\nWhen I power off rs-03\n")
+    [problem] = step_problems(path, get_feature(str(tmp_path), path.name))
+    assert problem.endswith("there is no node rs-03; the nodes are rs-01, rs-02, san-01")
+
+
 def test_prose_may_describe_a_scenario(check):
     prose = "The service fails over.\nwhen two nodes disagree, one must win\n"
     assert not check(f"Feature: F\n{prose}Scenario: S\n{prose}{UP}\nThen nobody is fenced\n")

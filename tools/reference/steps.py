@@ -215,7 +215,8 @@ def _placeholders() -> list[tuple[str, str]]:
         (
             "NETWORK",
             "All networks with a role (`heartbeat network`, `service network`, `storage network`, "
-            '`management network`), one network by name (`network "ring-a"`), or all (`whole network`).',
+            '`management network`), one network by name (`network "ring-a"`), or all (`whole network`). '
+            "The `heartbeat network` is where the stack really sends its heartbeats, which may be another one.",
         ),
         ("TOPOLOGY", "The name of a topology, or the path of its file."),
         ("SERVICE, LUN, RESOURCE, DRBD, UNIT, PINGED", "A name from the topology."),

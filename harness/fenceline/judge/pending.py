@@ -222,7 +222,7 @@ def _recent_faults(history: History) -> Iterator[PendingItem]:
             waits_ns.append(to_ns(detection_s(topology)))
         if waits_ns or impact.disturbed | impact.stopped or impact.unavailable & real_servers:
             due_ns = injected_ns + max([VISIBLE_AFTER_NS, *waits_ns])
-            yield PendingItem(f"{record.title}, which may not have shown yet", due_ns)
+            yield PendingItem(f"a possible effect of {record.title}", due_ns)
 
 
 def _fencing_visible_ns(history: History, node: str) -> int:
@@ -418,9 +418,7 @@ def _recent_stops(history: History) -> Iterator[PendingItem]:
     stops = (*history.of(PoweredOff, during=recently), *history.of(Paused, during=recently))
     for stop, name in product(stops, _probed_services(history)):
         if _owner(history, name, stop.t_ns) == stop.node and not _is_answered(history, name, stop.t_ns, {stop.node}):
-            yield PendingItem(
-                f"the stop of {stop.node}, which may not have shown yet", stop.t_ns + VISIBLE_AFTER_NS, name
-            )
+            yield PendingItem(f"a possible effect of the stop of {stop.node}", stop.t_ns + VISIBLE_AFTER_NS, name)
 
 
 def _owner(history: History, name: str, ns: int) -> str | None:

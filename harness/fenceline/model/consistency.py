@@ -291,7 +291,7 @@ def _application_problems(topology: TopologyFields, path: str, service: Service,
             "is none"
         )
     elif resource.kind == "daemon" and resource.document_root is None and service.filesystem is None:
-        problems.append(f"{path}.document_root: required, because the group has no file system")
+        problems.append(f"{path}.document_root: required, because the group has no file system; name a local folder")
     return problems
 
 

@@ -14,6 +14,7 @@ from pydantic import ValidationError
 from fenceline.core.errors import FencelineError
 from fenceline.core.paths import UnusablePathError, real_path
 from fenceline.core.places import shipped
+from fenceline.core.spelling import similar_words
 from fenceline.core.trust import ALLOW_EXECUTABLE, ALLOW_PATH, NAMED_TOPOLOGIES
 from fenceline.model.declared_daemons import declare_folder
 from fenceline.model.documents import read_mapping
@@ -63,6 +64,8 @@ def find_topology(name: str, project_folders: Sequence[Path] = ()) -> Path:
             return path
     if os.path.isfile(name):
         raise TopologyError(f"{name}: the name of a topology file must end in .yaml or .yml")
+    if nearest := similar_words(name, [path.stem for folder in folders for path in _files(folder)], 0.8):
+        raise TopologyError(f"no topology {name!r}: did you mean {nearest[0]}? `fenceline topology list` shows all")
     known = [
         f"in {'the shipped ' if folder == TOPOLOGY_DIR else ''}{folder} "
         f"(there: {', '.join(path.stem for path in _files(folder)) or 'none'})"

@@ -81,7 +81,7 @@ _FIELD_BY_ALIAS = {
     "nopreempt": "services.*.domain.failback",
     "auto-failback": "services.*.domain.failback",
     "failback": "services.*.domain.failback",
-    "stickiness": "services.*.meta: {resource-stickiness: ...}",
+    "stickiness": "stack.resource_stickiness, or services.*.meta: {resource-stickiness: ...}",
     "virtual-router-id": "stack.router_id_first",
     "router-id": "stack.router_id_first",
     "vrrp-script": "stack.track_scripts",

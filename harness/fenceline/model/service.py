@@ -71,7 +71,8 @@ class Filesystem(_OnADisk):
 
 def _check_daemon_name(name: str) -> str:
     if name not in DAEMON_KINDS:
-        raise ValueError(f"{DAEMON_KINDS.unknown_message(name)}; for any other application use kind: resource")
+        remedy = "for any other application use kind: resource, with a `daemon` such as apache, or an `agent`"
+        raise ValueError(f"{DAEMON_KINDS.unknown_message(name)}; {remedy}")
     return name
 
 

@@ -135,7 +135,7 @@ def exemptions_text(judgement: Judgement) -> str:
     lines = []
     for name, check, scope, seconds, detail in exemption_rows(judgement):
         why = EXEMPTIONS[name].reason.partition(". ")[0].rstrip(".") if name in EXEMPTIONS else name
-        length = f" for {float(seconds):.2f} s" if float(seconds) >= 0.005 else ""
+        length = f" for {float(seconds):.2f} s" if float(seconds) >= 0.005 else " for an instant"
         lines.append(f'"{check}" was not required of {scope}{length}. {why}' + (f" ({detail})." if detail else "."))
     return "\n".join(map(unwrapped, lines))
 

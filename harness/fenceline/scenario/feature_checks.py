@@ -178,6 +178,8 @@ def step_problems(path: Path, feature: Feature, project_folders: Sequence[Path] 
                     problems += (f"{path}:{step.line_number}: {text}" for text in _unread_arguments(step, reading))
                 except UnreadableStep as error:
                     problems.append(f"{path}:{step.line_number}: {error.message}")
+                    if step.type == "given" and not given_topology(steps):
+                        break  # without the topology's names, correct steps would look wrong too
                 except TopologyError as error:
                     problems.append(f"{path}:{template.line_number}: {error}")
         yield from dict.fromkeys(problems)  # a step without placeholders is the same in every row

@@ -9,7 +9,7 @@ from collections.abc import Iterable, Sequence, Set
 from dataclasses import dataclass
 from datetime import date
 from pathlib import Path
-from typing import Annotated, Any
+from typing import Annotated
 
 import yaml
 from pydantic import AfterValidator, BeforeValidator, Field, ValidationError, model_validator
@@ -187,10 +187,6 @@ def _parse(text: str, path: Path) -> tuple[tuple[int, Entry], ...]:
     entries, problems = [], []
     for raw_entry, node in zip(raw, root.value, strict=True):
         line = node.start_mark.line + 1
-        problems += [
-            f"{path}:{key.start_mark.line + 1}: the key {key.value!r} is repeated: remove one"
-            for key in _repeated_keys(node)
-        ]
         try:
             entries.append((line, Entry.model_validate(raw_entry)))
         except ValidationError as error:
@@ -198,12 +194,3 @@ def _parse(text: str, path: Path) -> tuple[tuple[int, Entry], ...]:
     if problems:
         raise BaselineError("\n".join(problems))
     return tuple(entries)
-
-
-def _repeated_keys(node: yaml.Node) -> list[Any]:
-    """Return the repeated keys in a mapping. YAML keeps the last, so a lost "- " would silently join two entries."""
-    if not isinstance(node, yaml.MappingNode):
-        return []
-    first_keys: dict[str, yaml.Node] = {}
-    repeated = [key for key, _ in node.value if first_keys.setdefault(str(key.value), key) is not key]
-    return repeated + [key for _, value in node.value for key in _repeated_keys(value)]

@@ -23,6 +23,7 @@ _REPLACED = {
     "fenceline compare": "run both sets with the same --fenceline-history FILE, "
     "and use `fenceline runs trend --history FILE --fail-on-regression`",
     "fenceline completion": "use `fenceline --completion SHELL`",
+    "fenceline run": "use `pytest features/` for scenarios, or `fenceline chaos run` for random faults",
     "fenceline replay": "use `fenceline runs replay`",
     "fenceline image unit": "give the topology a stock cloud image and `provision`, which need no unit",
     "fenceline chaos accept --fault": "leave it out, because a baseline now accepts the finding's cause",

@@ -132,8 +132,9 @@ def topology_check(args: argparse.Namespace) -> int:
             continue
         results.append({"file": file, "valid": True, "errors": []})
         if not args.json:
+            other_name = "" if Path(file).stem == topology.name else f" (the `name` in {file})"
             print(
-                f"{topology.name}: good: {len(topology.cluster_nodes)} cluster nodes and "
+                f"{topology.name}{other_name}: good: {len(topology.cluster_nodes)} cluster nodes and "
                 f"{len(topology.nodes) - len(topology.cluster_nodes)} further machines, "
                 f"{len(topology.networks)} networks, "
                 f"services: {', '.join(topology.services) or ('not provisioned yet' if topology.is_blank else 'none')}"

@@ -316,6 +316,9 @@ class StepReader:
             if list(corrected) != pieces and self._readings(kind, "".join(corrected)):
                 typos = (f'"{old}" should be "{new}"' for old, new in zip(pieces, corrected, strict=True) if old != new)
                 return [f"misspelt: {', '.join(typos)}"]
+        for name in (piece for piece in pieces if re.fullmatch(r"[\w-]*\d[\w-]*", piece) and piece[0].isalpha()):
+            if any(self._readings(kind, text.replace(name, node)) for node in self._names.nodes[:1]):
+                return [f"there is no node {name}; the nodes are {', '.join(self._names.nodes)}"]
         return []
 
 
