@@ -35,13 +35,13 @@ class PacedLog(EventLog):
 
 
 @pytest.fixture(scope="module")
-def net(tmp_path_factory):
+def net():
     """Yield ``cluster``, with a real fabric of web-iscsi-3, and its tap ``guests`` by (node, network)."""
     skip_unless("ip", "nft", "tc")
     with pytest.MonkeyPatch.context() as patch:
         for module, name, seconds in SHORT_WINDOWS:
             patch.setattr(module, name, seconds)
-        yield from _net(tmp_path_factory)
+        yield from _net()
 
 
 def _net():

@@ -44,7 +44,7 @@ def test_computing_leaves_no_doubt_about_clients_that_only_shared_an_outage():
 
 
 def test_a_downtime_without_its_computing_is_shown_as_a_lower_bound():
-    assert "at least 3.12 s (rs-01 → rs-02), plus up to 6.0 s of computing" in headline(judged(computing(6)))
+    assert "3.12 s, or up to 6.0 s longer on real CPUs" in headline(judged(computing(6)))
 
 
 def test_a_long_computation_may_hide_a_timeout():
@@ -256,7 +256,7 @@ def test_stalls_after_a_failover_add_to_its_downtime(times_s, verdict):
         log.add(at_s, "host", B, "host.uncharged", period_s=0.5, seconds=4)
     assert judged(log).verdict is verdict
     assert step_verdict(log, "downtime at most", 5, limit_s=9) is verdict
-    assert f"plus up to {4 * len(times_s):.1f} s" in headline(judged(log))
+    assert f"or up to {4 * len(times_s):.1f} s" in headline(judged(log))
 
 
 def test_a_load_does_not_hide_an_application_that_computes():

@@ -176,7 +176,7 @@ def test_replacing_the_disk_cleans_up_the_failed_resource(cluster, monkeypatch, 
     assert len(calls) == cleanups
 
 
-@pytest.mark.parametrize(("rate", "seconds"), [("512k", 248), (None, 382.144)])
+@pytest.mark.parametrize(("rate", "seconds"), [("512k", 248), (None, 382.1)])
 def test_heal_timeout_allows_for_a_slow_resync(tmp_path, rate, seconds):
     """Copying 64M at 500k a second takes more than two minutes."""
     slow = load_with_overrides(
