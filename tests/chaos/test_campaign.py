@@ -22,6 +22,7 @@ from fenceline.chaos.findings.finding import Finding, Violation
 from fenceline.chaos.history import open_chaos_history
 from fenceline.chaos.outcome import Outcome, outcome_from_json, outcome_to_json
 from fenceline.chaos.plan import Plan, PlanError, load_plan
+from fenceline.chaos.profile import load_profile
 from fenceline.chaos.results.allure import write_allure
 from fenceline.chaos.results.page import campaign_page
 from fenceline.chaos.results.summary import CampaignSummary, junit
@@ -241,6 +242,12 @@ def test_a_finding_whose_run_folder_is_gone_has_no_link(tmp_path):
     with open_chaos_history(tmp_path / "history.sqlite") as history:
         page = campaign_page(summary, history, tmp_path / "night-1")
     assert "its folder is gone" in page and ">open</a>" not in page
+
+
+def test_the_page_counts_the_faults_that_were_never_hit(tmp_path):
+    _, page = run_and_summarize(tmp_path, "night-1", {})
+    count = len(load_profile("everything").weights())
+    assert f"never hit, of {count} faults that can be generated: {count - 1}\n" in page
 
 
 def test_the_page_is_self_contained(tmp_path):

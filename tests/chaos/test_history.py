@@ -45,7 +45,9 @@ COUNTS = Counter(
 
 def test_coverage_lists_hit_and_missed_faults():
     text = coverage_text(COUNTS, ["steady", "fencing", "electing"], ["stun", "hang", "panic"])
-    assert "10 hits of 2 faults in 2 states; 3 of 9 pairs of state and fault, 3 with the role" in text
+    assert "10 hits of 2 faults in 2 states; 3 of 9 pairs of state and fault\n" in text
+    assert "9 on the active node" in text
+    assert "2 of 2 pairs" in coverage_text(COUNTS, ["steady", "fencing"], ["stun"])
     assert "never hit, of 3 faults that can be generated: 1\n  panic" in text
     assert "only hit in the steady state: hang" in text
     assert any(line.split() == ["electing", "0", "0", "-"] for line in text.splitlines())
@@ -53,4 +55,4 @@ def test_coverage_lists_hit_and_missed_faults():
 
 def test_coverage_is_drawn_as_svg():
     svg = coverage_svg(COUNTS, ["steady", "fencing"], ["stun", "panic"])
-    assert svg.startswith("<svg") and "stun, fencing: stands by 1" in svg and "panic, steady: never" in svg
+    assert svg.startswith("<svg") and "stun, fencing: 1 on the standby" in svg and "panic, steady: never" in svg

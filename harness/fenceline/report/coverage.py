@@ -17,6 +17,8 @@ from fenceline.report.drawing.svg import Canvas, text_width
 Triple = tuple[str, str, str]
 _CELL_WIDTH_PX, _ROW_HEIGHT_PX, _FONT_SIZE_PX = 34.0, 17.0, 11.0
 _NAMES_PER_LINE = 12  # fault names per line of text
+#: How the roles that histories have saved are shown.
+_TARGETS = {"serves": "active node", "stands by": "standby", "coordinator": "standby DC", "cluster": "whole cluster"}
 
 
 def coverage_text(hits: Counter[Triple], states: Sequence[str], faults: Sequence[str]) -> str:
@@ -27,19 +29,18 @@ def coverage_text(hits: Counter[Triple], states: Sequence[str], faults: Sequence
         by_state[state] += count
         pairs.add((state, fault))
     total = sum(hits.values())
-    # "N with the role" counts the distinct triples of state, fault and role.
     lines = [
         f"{total} hits of {len({fault for _, fault in pairs})} faults in {len(by_state)} states; "
-        f"{len(pairs)} of {len(states) * len(faults)} pairs of state and fault, {len(hits)} with the role",
+        f"{sum(fault in faults for _, fault in pairs)} of {len(states) * len(faults)} pairs of state and fault",
         "",
-        f"{'state':<16}{'hits':>7}{'faults':>8}  roles",
+        f"{'state':<16}{'hits':>7}{'faults':>8}  targets",
     ]
     for state in states:
         roles: Counter[str] = Counter()
         for (hit_state, _, role), count in hits.items():
             if hit_state == state:
                 roles[role] += count
-        role_counts = ", ".join(f"{role} {count}" for role, count in roles.most_common())
+        role_counts = _targets_text(roles.most_common())
         lines.append(
             f"{state:<16}{by_state[state]:>7}{sum(hit_state == state for hit_state, _ in pairs):>8}  "
             f"{role_counts or '-'}"
@@ -76,7 +77,7 @@ def coverage_svg(hits: Counter[Triple], states: Sequence[str], faults: Sequence[
         for column, state in enumerate(states):
             count = counts[state, fault]
             share = math.log1p(count) / math.log1p(max_count)
-            role_counts = ", ".join(f"{role} {number}" for role, number in _roles(hits, state, fault))
+            role_counts = _targets_text(_roles(hits, state, fault))
             canvas.rect(
                 left + column * _CELL_WIDTH_PX,
                 y,
@@ -98,6 +99,10 @@ def coverage_svg(hits: Counter[Triple], states: Sequence[str], faults: Sequence[
     return canvas.document(
         left + len(states) * _CELL_WIDTH_PX + 60, top + len(faults) * _ROW_HEIGHT_PX + 16, "Chaos coverage", DEFINITIONS
     )
+
+
+def _targets_text(counts: Iterable[tuple[str, int]]) -> str:
+    return ", ".join(f"{count} on the {_TARGETS.get(role, role)}" for role, count in counts)
 
 
 def _roles(hits: Counter[Triple], state: str, fault: str) -> Iterable[tuple[str, int]]:

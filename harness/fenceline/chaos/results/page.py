@@ -7,6 +7,7 @@ from pathlib import Path
 
 from fenceline.chaos.campaign_store import Episode
 from fenceline.chaos.history import ChaosHistory
+from fenceline.chaos.profile import load_profile
 from fenceline.chaos.results.summary import CampaignSummary, FindingSummary
 from fenceline.chaos.states import State
 from fenceline.model.documents import parse_yaml
@@ -19,7 +20,9 @@ from fenceline.report.stats import Duration
 def campaign_page(summary: CampaignSummary, history: ChaosHistory, folder: Path) -> str:
     """Return the HTML of the campaign's report. Its links are relative to ``folder``."""
     counts = history.coverage_counts()
-    states, faults = [str(state) for state in State], sorted({fault for _, fault, _ in counts})
+    states = [str(state) for state in State]
+    # The faults that `fenceline chaos coverage` lists, and those that only a custom profile generates.
+    faults = sorted({*load_profile("everything").weights(), *(fault for _, fault, _ in counts)})
     return chaos_page(
         summary.name,
         {cause.name: [_finding_row(finding, folder) for finding in cause.findings] for cause in summary.causes},
