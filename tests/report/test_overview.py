@@ -197,6 +197,17 @@ def test_a_scenario_that_stopped_running_is_named_and_fails_no_build():
     assert "of which 1 had not passed or had become slower" in table.sentence
 
 
+def test_the_sentence_names_the_rows_that_its_figures_leave_out():
+    def chaos(seconds, verdict):
+        return figures(2, seconds, verdict, kind=RunKind.CHAOS, series=replace(SERIES, scenario="chaos: basic"))
+
+    runs = [figures(1, 15), figures(2, 3, series=replace(SERIES, scenario="Other"))]
+    assert overview(runs).sentence.endswith("10 % (3.00 s of 30 s), not counting earlier builds.")
+    sentence = overview([*runs, chaos(20, "PASS"), chaos(40, "FAIL")]).sentence
+    assert sentence.startswith("1 scenario passed; 1 of 2 chaos runs did not pass; 1 more did not run")
+    assert sentence.endswith("not counting chaos or earlier builds.")
+
+
 def test_chosen_runs_are_compared_with_those_before_them():
     runs = nightly([10, 12, 30])
     assert overview(runs, [runs[1].folder]).row_of(runs[1].folder).cells["Change"] == "+20 %"

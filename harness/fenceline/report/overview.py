@@ -192,11 +192,11 @@ class Overview:
         current = [row.closer_to_budget or row for row in self.rows if row.is_current]
         if not current:
             return "No runs yet."
-        failed = sum(row.verdict is not Verdict.PASS for row in current)
-        total = f"{len(current)} scenario{'s' * (len(current) != 1)}"
-        parts = [f"{failed} of {total} did not pass" if failed else f"{total} passed"]
+        scenarios = [row.verdict is Verdict.PASS for row in current if row.kind is not RunKind.CHAOS]
+        chaos = [run.verdict == Verdict.PASS for row in current if row.kind is RunKind.CHAOS for run in row.latest.runs]
+        parts = [_passed_text(own, noun) for own, noun in ((scenarios, "scenario"), (chaos, "chaos run")) if own]
         if self.regressions:
-            parts[0] += f", {'and' if failed else 'but'} {len(self.regressions)} became slower"
+            parts[0] += f", {'but' if all(scenarios) else 'and'} {len(self.regressions)} became slower"
         if upgraded := sum(row.regression.spans_upgrade for row in self.regressions if row.regression):
             parts[0] += f" ({upgraded} perhaps only by the upgrade from Fenceline 1.0)"
         if missing := len(self.rows) - len(current):
@@ -216,8 +216,13 @@ class Overview:
             if (highest.share or 0.0) > 1 and not is_late:
                 includes = "includes" if highest.verdict is Verdict.PASS else "may include"
                 parts[-1] += f", which {includes} time to which that budget does not apply"
-            if any(row.kind is not RunKind.SCENARIO for row in current):
-                parts[-1] += ", not counting chaos and seeded defects"
+            left_out = {
+                "chaos": bool(chaos),
+                "seeded defects": any(row.kind is RunKind.SEEDED_DEFECT for row in current),
+                "earlier builds": bool(missing),
+            }
+            if any(left_out.values()):
+                parts[-1] += f", not counting {' or '.join(name for name, exists in left_out.items() if exists)}"
         return "; ".join(parts) + "."
 
     @property
@@ -331,6 +336,11 @@ def _row(series: Series, where: str, runs: list[Figures], builds: dict[str, Buil
     rows.sort(key=lambda row: row.p95.seconds if row.p95 else 0.0, reverse=True)  # decides if no service was down
     shown, closest = max(rows, key=_severity), max(rows, key=_budget_use)
     return replace(shown, closer_to_budget=closest) if _budget_use(closest) > _budget_use(shown) else shown
+
+
+def _passed_text(has_passed: list[bool], noun: str) -> str:
+    total = f"{len(has_passed)} {noun}{'s' * (len(has_passed) != 1)}"
+    return f"{total} passed" if all(has_passed) else f"{has_passed.count(False)} of {total} did not pass"
 
 
 def _budget_use(row: Row) -> tuple[bool, float, float]:
