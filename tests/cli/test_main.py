@@ -17,6 +17,7 @@ from fenceline.chaos.schedule import parse_schedule, topology_of
 from fenceline.cli import _explain, main, make_parser
 from fenceline.cli.commands import chaos
 from fenceline.cli.commands import faults as fault_commands
+from fenceline.cli.commands.cluster import saved_runs_dir
 from fenceline.core.errors import CommandFailed, FaultError, HostError
 from fenceline.faults import FAULTS
 from fenceline.faults.parameters import help_of, types_of
@@ -325,6 +326,15 @@ def test_a_generated_schedule_finds_its_topology_file(tmp_path, capsys):
     path.write_text(find_topology("web-iscsi").read_text())
     assert main(["chaos", "run", str(path), "--seed", "1", "--dry-run"]) == 0
     assert topology_of(parse_schedule(yaml.safe_load(capsys.readouterr().out), "it")).name == "web-iscsi"
+
+
+def test_the_runs_of_the_latest_acceptance_are_read_if_pytest_has_saved_none(tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+    for name in ("acceptance-1/runs", "acceptance-2/runs", "runs"):
+        (run := tmp_path / "reports" / name / "a").mkdir(parents=True)
+        (run / "events.jsonl").touch()
+        assert saved_runs_dir(None) == run.parent
+        assert saved_runs_dir("other") == tmp_path / "other"
 
 
 def test_without_runs_no_report_is_written(tmp_path, monkeypatch, capsys):

@@ -13,6 +13,7 @@ from typing import TYPE_CHECKING, Any
 from fenceline.cli.commands.formatting import judgement_text, status_text
 from fenceline.core.clock import HOST_CLOCK
 from fenceline.core.errors import ClusterError, HostError
+from fenceline.core.paths import confined
 from fenceline.core.progress import Progress
 from fenceline.core.project import current_project
 from fenceline.core.terminal import FORMATTING
@@ -28,6 +29,15 @@ _POLL_INTERVAL_S = 0.2
 def runs_dir(chosen: str | None) -> Path:
     """Return the parent of the run folders: ``chosen``, or the one that pytest uses."""
     return Path(chosen).absolute() if chosen else current_project().runs
+
+
+def saved_runs_dir(chosen: str | None) -> Path:
+    """Return ``runs_dir(chosen)`` or, if the default has no run, the runs of the latest ``fenceline acceptance``."""
+    base = runs_dir(chosen)
+    if chosen or any(base.glob("*/events.jsonl")):
+        return base
+    logs = sorted(base.parent.glob("acceptance-*/runs/*/events.jsonl"))
+    return confined(base.parent, str(logs[-1].parents[1].relative_to(base.parent))) if logs else base
 
 
 def interrupt_on_termination() -> None:

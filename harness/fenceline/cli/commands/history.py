@@ -8,7 +8,7 @@ from contextlib import contextmanager
 from pathlib import Path
 from typing import TYPE_CHECKING
 
-from fenceline.cli.commands.cluster import log_progress, runs_dir
+from fenceline.cli.commands.cluster import log_progress, runs_dir, saved_runs_dir
 from fenceline.core.build import build_facts
 from fenceline.core.errors import FencelineError
 from fenceline.core.paths import confined, write_output
@@ -27,6 +27,14 @@ def _no_runs(base: Path) -> NoHistoryError:
     return NoHistoryError(f"no finished runs in {base}: run pytest first, or name their folder with --runs-dir")
 
 
+def _runs_of_history(args: argparse.Namespace) -> Path:
+    """An existing history is not passed over for an acceptance report, even if its runs have been deleted."""
+    from fenceline.report.history import NAME
+
+    base = runs_dir(args.runs_dir)
+    return base if args.history or (base.parent / NAME).is_file() else saved_runs_dir(args.runs_dir)
+
+
 @contextmanager
 def _updated_history(args: argparse.Namespace) -> Iterator[sqlite3.Connection]:
     """Open the history, and add the new runs to it. Raise ``NoHistoryError`` if it is empty or damaged."""
@@ -34,7 +42,7 @@ def _updated_history(args: argparse.Namespace) -> Iterator[sqlite3.Connection]:
 
     from fenceline.report import history
 
-    base = runs_dir(args.runs_dir)
+    base = _runs_of_history(args)
     path = Path(args.history) if args.history else base.parent / history.NAME
     if not path.is_file() and not any(base.glob("*/verdict.json")):
         raise _no_runs(base)  # Check first, so that no empty history is created.
@@ -46,7 +54,7 @@ def _updated_history(args: argparse.Namespace) -> Iterator[sqlite3.Connection]:
             yield db
     except sqlite3.Error as error:
         raise NoHistoryError(f"{path}: not a usable history: {error}") from error
-    log_progress(f"{count} run{'s' * (count != 1)}, {new_count} of them new in {path}")
+    log_progress(f"{count} run{'s' * (count != 1)}{f', {new_count} of them new' if new_count else ''} in {path}")
 
 
 def report(args: argparse.Namespace) -> int:
@@ -55,7 +63,7 @@ def report(args: argparse.Namespace) -> int:
     from fenceline.report.allure_html import NoAllure, allure_html, results_folder
     from fenceline.report.history_page import history_page
 
-    base = runs_dir(args.runs_dir)
+    base = _runs_of_history(args)
     target = Path(args.output) if args.output else confined(base.parent, "history.html")
     with _updated_history(args) as db:
         runs = history.runs(db)

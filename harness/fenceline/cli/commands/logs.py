@@ -6,7 +6,7 @@ import argparse
 import re
 import webbrowser
 
-from fenceline.cli.commands.cluster import log_progress, runs_dir
+from fenceline.cli.commands.cluster import log_progress, saved_runs_dir
 from fenceline.cli.commands.formatting import print_json
 from fenceline.cli.commands.runs import NoRunError, reading_run, run_folder
 
@@ -17,7 +17,7 @@ def logs(args: argparse.Namespace) -> int:
     from fenceline.diagnosis.run_record import load_run_record
     from fenceline.model.log_format import LEVELS
 
-    folder = run_folder(args.run_folder, runs_dir(args.runs_dir))
+    folder = run_folder(args.run_folder, saved_runs_dir(args.runs_dir))
     with reading_run(folder):
         run = load_run_record(folder)
         lines = merged_log(run)
@@ -49,7 +49,7 @@ def open_run(args: argparse.Namespace) -> int:
     """Write the viewer of a run, print its path and open it in a browser, if there is one."""
     from fenceline.report.run_page import write_run_page
 
-    folder = run_folder(args.run_folder, runs_dir(args.runs_dir))
+    folder = run_folder(args.run_folder, saved_runs_dir(args.runs_dir))
     # Always write it again: the page in somebody else's run folder could hold any script.
     with reading_run(folder):
         page = write_run_page(folder).absolute()

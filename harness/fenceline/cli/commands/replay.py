@@ -6,7 +6,7 @@ import argparse
 import tempfile
 from pathlib import Path
 
-from fenceline.cli.commands.cluster import log_progress, runs_dir
+from fenceline.cli.commands.cluster import log_progress, saved_runs_dir
 from fenceline.core.project import current_project
 
 #: The exit status if the replay differs from the saved run, or ends before the requested moment.
@@ -29,7 +29,7 @@ def replay(args: argparse.Namespace) -> int:
     )
 
     moment = parse_breakpoint(args.until)
-    saved = load_saved(run_folder(args.run_folder, runs_dir(args.runs_dir)).absolute())
+    saved = load_saved(run_folder(args.run_folder, saved_runs_dir(args.runs_dir)).absolute())
     project = current_project()
     check_trust(saved, project)
     differing = differences(saved, load_run_topology(saved.folder), log_progress) + changed_files(saved, project)

@@ -9,7 +9,7 @@ from contextlib import contextmanager
 from pathlib import Path
 
 from fenceline.cli.arguments.base import LATEST
-from fenceline.cli.commands.cluster import log_progress, runs_dir
+from fenceline.cli.commands.cluster import log_progress, saved_runs_dir
 from fenceline.cli.commands.formatting import judgement_text, print_json
 from fenceline.core.errors import FencelineError
 from fenceline.core.paths import confined
@@ -31,7 +31,7 @@ def judge(args: argparse.Namespace) -> int:
     """Judge a saved run again, and print the result."""
     from fenceline.judge import judge_folder, judgement_to_json
 
-    folder = run_folder(args.run_folder, runs_dir(args.runs_dir))
+    folder = run_folder(args.run_folder, saved_runs_dir(args.runs_dir))
     with reading_run(folder):
         judgement = judge_folder(folder)
     with reporting_bad_events(folder):
@@ -48,7 +48,7 @@ def jepsen(args: argparse.Namespace) -> int:
     from fenceline.judge.verdict import load_run
     from fenceline.report.jepsen_history import jepsen_lines
 
-    folder = run_folder(args.run_folder, runs_dir(args.runs_dir))
+    folder = run_folder(args.run_folder, saved_runs_dir(args.runs_dir))
     with reading_run(folder):
         history = History(*load_run(folder))
     names = [name for name, _ in databases(history)]
