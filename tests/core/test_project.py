@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from fenceline.core.project import ProjectError, current_project
+from fenceline.core.project import INPUT_HASHES, ProjectError, current_project, edited_inputs, input_hashes
 
 
 @pytest.fixture
@@ -52,3 +52,12 @@ def test_invalid_settings_are_reported_with_their_file(root, name, text):
     with pytest.raises(ProjectError, match=name) as error:
         current_project(root)
     assert "\n" not in error.value.message
+
+
+def test_only_edited_copies_of_the_input_are_reported(root):
+    assert edited_inputs(root) == []
+    (root / INPUT_HASHES).parent.mkdir(parents=True)
+    (root / INPUT_HASHES).write_text(input_hashes({f"config/{name}": "ä\r\n" for name in ("same", "edited", "gone")}))
+    (root / "config/same").write_bytes("ä\r\n".encode())
+    (root / "config/edited").write_text("weight -60")
+    assert edited_inputs(root) == ["config/edited"]

@@ -3,15 +3,17 @@
 from __future__ import annotations
 
 import configparser
+import hashlib
+import json
 import re
 import shlex
 import tomllib
-from collections.abc import Iterable
+from collections.abc import Iterable, Mapping
 from dataclasses import dataclass
 from pathlib import Path
 
 from fenceline.core.errors import FencelineError
-from fenceline.core.paths import real_path
+from fenceline.core.paths import confined, real_path
 
 #: pytest's ini option that names the folders of a project's own topologies, and its default.
 TOPOLOGIES_INI, TOPOLOGIES = "fenceline_topologies", "topologies"
@@ -21,6 +23,12 @@ KEEP_DAYS_INI = "fenceline_keep_days"
 _PROJECT_MARKERS = ("pytest.ini", "pyproject.toml", "features")
 #: An adopted project's private folder for the input files, and its subfolder for the reports that quote them.
 CONFIG_FOLDER, ADOPTION_FOLDER = "config", ".fenceline"
+#: The file in which ``adopt`` saves ``input_hashes``.
+INPUT_HASHES = f"{CONFIG_FOLDER}/{ADOPTION_FOLDER}/hashes.json"
+ADOPT_AGAIN = (
+    "Choose another folder with --into DIR. That is also how to test a fix: adopt the corrected files into a new "
+    "folder, and repeat your edits of features/ and topologies/ there"
+)
 
 
 class ProjectError(FencelineError):
@@ -120,3 +128,24 @@ def ini_words(root: Path, option: str) -> list[str]:
     except (configparser.Error, ValueError) as error:
         raise ProjectError(f"{ini if ini.is_file() else toml}: {error}".replace("\n", " ")) from error
     return []
+
+
+def input_hashes(texts: Mapping[str, str]) -> str:
+    """Return JSON with the SHA-256 of each of ``texts``, which are {path in the project: content}."""
+    return json.dumps({path: hashlib.sha256(text.encode(errors="replace")).hexdigest() for path, text in texts.items()})
+
+
+def edited_inputs(root: Path) -> list[str]:
+    """Return the paths of the files in ``config/`` that have changed since ``adopt`` created the project ``root``.
+
+    The list is empty if the project was not adopted, or the files cannot be read.
+    """
+    try:
+        hashes = dict(json.loads(confined(root, INPUT_HASHES).read_bytes()))
+        return [
+            name
+            for name, digest in hashes.items()
+            if (path := confined(root, name)).is_file() and hashlib.sha256(path.read_bytes()).hexdigest() != digest
+        ]
+    except (OSError, ValueError, TypeError, FencelineError):
+        return []

@@ -8,6 +8,8 @@ from pathlib import Path
 
 import pytest
 
+from fenceline.core.project import edited_inputs
+from fenceline.core.terminal import one_line
 from fenceline.model.verdict import Verdict
 from fenceline.scenario.result_output import history_file
 
@@ -53,6 +55,12 @@ class SessionSummary:
         if self.folders and terminalreporter.verbosity >= -1:
             terminalreporter.section("failover times")
             terminalreporter.write_line(self._text(history_file(terminalreporter.config, self.folders[0].parent)))
+        if edited := edited_inputs(terminalreporter.config.rootpath):
+            terminalreporter.write_line(
+                f"fenceline: the edits of {one_line(', '.join(edited))} were NOT tested, because the machines run "
+                "adopted/. To test them: fenceline adopt FILES... --into NEW",
+                red=True,
+            )
         return result
 
     def _text(self, path: Path) -> str:

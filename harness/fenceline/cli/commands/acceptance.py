@@ -14,6 +14,7 @@ from typing import TYPE_CHECKING
 
 from fenceline.cli.commands.cluster import log_progress
 from fenceline.core.errors import FencelineError
+from fenceline.core.project import ADOPT_AGAIN
 
 if TYPE_CHECKING:
     from fenceline.config.adopt.adopted_project import Project
@@ -74,7 +75,7 @@ def default_folder(name: str) -> Path:
     """
     folder = Path(name)
     if folder.is_symlink() or folder.is_file() or (folder.is_dir() and any(folder.iterdir())):
-        raise FencelineError(f"{folder} already exists; nothing was written. Choose another folder with --into DIR")
+        raise FencelineError(f"{folder} already exists; nothing was written. {ADOPT_AGAIN}")
     return folder
 
 

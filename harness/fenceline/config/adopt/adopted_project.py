@@ -14,7 +14,7 @@ from fenceline.config.source.failover_budget import Budget
 from fenceline.config.source.source_config import SourceConfig
 from fenceline.core.errors import FencelineError
 from fenceline.core.paths import confined, create_file
-from fenceline.core.project import ADOPTION_FOLDER, CONFIG_FOLDER
+from fenceline.core.project import ADOPT_AGAIN, ADOPTION_FOLDER, CONFIG_FOLDER
 from fenceline.model.topology import Topology
 
 #: The folders that may have text of the input, and with it the secrets that masking misses. Only their owner can read
@@ -74,8 +74,7 @@ class Project:
         taken = sorted(name for name in (*private, *files) if os.path.lexists(confined(folder, name)))
         if taken:
             raise FencelineError(
-                f"these files already exist in {folder}: {', '.join(taken[:5])}; nothing was written. Choose another "
-                "folder with --into DIR"
+                f"these files already exist in {folder}: {', '.join(taken[:5])}; nothing was written. {ADOPT_AGAIN}"
             )
         # Writing takes milliseconds, so a signal can wait until the project is complete.
         blocked = signal.pthread_sigmask(signal.SIG_BLOCK, {signal.SIGINT, signal.SIGTERM, signal.SIGHUP})

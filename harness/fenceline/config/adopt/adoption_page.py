@@ -36,6 +36,9 @@ def _introduction(project: Project) -> list[str]:
         "The input files are in `config/`, unchanged. The machines run the files in `adopted/`, which differ from them "
         "only as listed below.",
         "",
+        "Editing `config/` does not change what runs. To test a fix, correct your files and run `fenceline adopt "
+        "FILES... --into NEW`. Then repeat your edits of `features/` and `topologies/` in the new folder.",
+        "",
         *(["Not tested:", "", *(f"- {text}" for text in topology.not_tested), ""] if topology.not_tested else []),
     ]
 
@@ -88,7 +91,9 @@ def _expected_behaviour(project: Project) -> list[str]:
         "## Expected behaviour",
         "",
         *(f"- {name}: {_describe_service(service)}" for name, service in topology.services.items()),
-        f"- quorum: {quorum.policy}; without quorum: {quorum.without_quorum}",
+        "- quorum: none: VRRP has no quorum"
+        if topology.stack.kind == "keepalived"
+        else f"- quorum: {quorum.policy}; without quorum: {quorum.without_quorum}",
         f"- fencing: {fencing.method}{details}",
         "",
     ]

@@ -41,7 +41,7 @@ from fenceline.config.source.tool_readers import refusals, verification_errors
 from fenceline.config.source.tools import Tools, ToolsError
 from fenceline.core.errors import FencelineError
 from fenceline.core.masking import mask
-from fenceline.core.project import CONFIG_FOLDER
+from fenceline.core.project import CONFIG_FOLDER, INPUT_HASHES, input_hashes
 from fenceline.core.terminal import one_line
 from fenceline.model.probes import unprobed_services
 from fenceline.model.topology import Topology
@@ -97,9 +97,8 @@ def make_project(
             project = _adopt(masked, name, explicit_budget, forced_stubs, tools, state)
     except FencelineError as error:
         raise FencelineError("\n  ".join((error.message, *unread_messages(sources))), error.detail) from error
-    for file in files:
-        if file.kind != NO_TEXT:
-            project.files[f"{CONFIG_FOLDER}/{harmless_name(file.name)}"] = (file.source.text, 0o600)
+    copies = {f"{CONFIG_FOLDER}/{harmless_name(file.name)}": file.source.text for file in files if file.kind != NO_TEXT}
+    project.files |= {path: (text, 0o600) for path, text in {**copies, INPUT_HASHES: input_hashes(copies)}.items()}
     return project
 
 

@@ -405,28 +405,39 @@ def _heartbeat_terms(config: SourceConfig, durations: Durations) -> list[BudgetT
 
 
 def _vrrp_terms(config: SourceConfig) -> list[BudgetTerm]:
-    blocks = [block for file in config.keepalived for block in file.root.all("vrrp_instance") if block.body]
-    adverts_s = [parse_seconds(interval.value) or 1.0 for block in blocks if (interval := block.last("advert_int"))]
+    adverts = [
+        (parse_seconds(interval.value) or 1.0, file.at(interval))
+        for file in config.keepalived
+        for block in file.root.all("vrrp_instance")
+        if block.body and (interval := block.last("advert_int"))
+    ]
+    advert_s, advert_location = max(adverts, key=lambda advert: advert[0], default=(1.0, ""))
+    check_s, check_location = _slowest_check(config)
+    if check_s > _MAX_CHECK_TIME_S:
+        check_s, check_location = _MAX_CHECK_TIME_S, ""
     return [
-        BudgetTerm("three adverts", 3 * max(adverts_s, default=1.0)),
+        BudgetTerm("three adverts", 3 * advert_s, advert_location),
         BudgetTerm("skew", _VRRP_SKEW_S),
-        BudgetTerm(
-            "the slowest check, times its fall count", min(_MAX_CHECK_TIME_S, slowest_check_s(config)), "", True
-        ),
+        BudgetTerm("the slowest check, times its fall count", check_s, check_location, True),
     ]
 
 
 def slowest_check_s(config: SourceConfig) -> float:
     """Return the longest time that one of keepalived's scripts takes to notice a failure."""
-    return max(
+    return _slowest_check(config)[0]
+
+
+def _slowest_check(config: SourceConfig) -> tuple[float, str]:
+    checks = (
         (
             (parse_seconds(interval.value if (interval := script.last("interval")) else "") or 1.0)
-            * (int(fall.value) if (fall := script.last("fall")) and fall.value.isdecimal() else 1)
-            for file in config.keepalived
-            for script in file.root.all("vrrp_script")
-        ),
-        default=0.0,
+            * (int(fall.value) if (fall := script.last("fall")) and fall.value.isdecimal() else 1),
+            file.at_key(script, "interval"),
+        )
+        for file in config.keepalived
+        for script in file.root.all("vrrp_script")
     )
+    return max(checks, key=lambda check: check[0], default=(0.0, ""))
 
 
 def _patroni_terms(document: dict[str, Any]) -> list[BudgetTerm]:

@@ -291,6 +291,7 @@ def check_weight_effective(config: SourceConfig, _budget: float) -> Iterator[Dia
     # {location of a weight: (its description, location of the cause, locations of the same weight on other directors)}
     details: dict[str, tuple[str, ...]] = {}
     causes: dict[str, list[str]] = {}  # {why weights have no effect: their locations}
+    advice: dict[str, str] = {}  # {location of a weight that is too small: the weight that it needs}
     for peers in instances(config).values():
         ranked = sorted(peers, key=lambda instance: -instance.priority)
         if len(config.keepalived) == 1:
@@ -319,6 +320,10 @@ def check_weight_effective(config: SourceConfig, _budget: float) -> Iterator[Dia
                     best.file.at(group),
                 )
             elif failed_priority >= peer_priority:
+                needed = best.priority - other.priority + 1
+                if other.effective_nopreempt is None:
+                    limit = f"-{needed} or less" if check_weight < 0 else f"{needed} or more"
+                    advice[location] = f"; a failover needs a weight of {limit} for {name}"
                 reason = (
                     f"when the check fails, the director has priority {failed_priority}, and the other has "
                     f"{peer_priority}",
@@ -371,6 +376,7 @@ def check_weight_effective(config: SourceConfig, _budget: float) -> Iterator[Dia
             message=(
                 f"{' and '.join(details[location][0] for location in locations)} has no effect: {cause}: the "
                 "addresses stay on a director whose service is down"
+                + "".join(advice.get(location, "") for location in locations)
             ),
         )
 
