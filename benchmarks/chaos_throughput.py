@@ -101,7 +101,7 @@ def measure(work: str, checkout: Path, folder: Path, cpus: queue.SimpleQueue[int
         cpu_s,
         [json.loads(path.read_text())["verdict"] for path in sorted(folder.glob("out/**/verdict.json"))],
         [float(seconds) for seconds in re.findall(r"web was down for ([\d.]+) s ± [\d.]+ s \(", text)],
-        [float(seconds) for seconds in re.findall(r"copying the template: ([\d.]+) s", text)],
+        [float(seconds) for seconds in re.findall(r"copying the running cluster: ([\d.]+) s", text)],
     )
 
 

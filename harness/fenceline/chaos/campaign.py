@@ -323,10 +323,12 @@ class Campaign:
         outcomes = [episode.outcome for episode in self.store.episodes() if episode.outcome is not None]
         elapsed_s = self.store.elapsed_s
         failed_count = sum(outcome.failed for outcome in outcomes)
-        running = "; ".join(f"{job.number} on {job.topology}" for job in self.workers.busy.values()) or "nothing"
+        running = (
+            "; ".join(f"episode {job.number} on {job.topology}" for job in self.workers.busy.values()) or "nothing"
+        )
         remaining_minutes = max(0.0, self.plan.time - elapsed_s) / 60
         self.log_progress(
             f"{len(outcomes)} episodes, {len(outcomes) * 3600 / max(elapsed_s, 1.0):.0f} an hour; {failed_count} "
-            f"failed; running: {running}"
+            f"failed; running: {running or 'nothing'}"
             + (f"; {remaining_minutes:.0f} min left" if math.isfinite(remaining_minutes) else "")
         )

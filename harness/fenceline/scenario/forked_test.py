@@ -79,7 +79,7 @@ def run_forked(item: pytest.Item, nextitem: pytest.Item | None, pool: ClusterPoo
         if not _prepare_template(item, nextitem, pool):
             pool.close()
             return None
-        pool.progress(f"{item.name}: starting from the template")
+        pool.progress(f"{item.name}: starting from a copy of the running cluster")
         try:
             with contextlib.closing(pool.fork(lambda _: _run(item, remaining_s))) as child:
                 result: _Result = child.call()

@@ -232,7 +232,7 @@ class ClusterPool:
         try:
             if not _is_run_of(paused, topology, run.info.first_seed):
                 raise ClusterError("the topology has changed")
-            with self.progress.step(f"{topology.name}: copying the template"), uninterrupted():
+            with self.progress.step(f"{topology.name}: copying the running cluster"), uninterrupted():
                 run.continue_from(paused)
                 cluster.leave_template(run.folder / "consoles", run.folder / "captures")
                 self._cluster = cluster

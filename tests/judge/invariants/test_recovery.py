@@ -92,7 +92,7 @@ def test_a_log_that_ends_during_recovery_leaves_it_undecided():
 @pytest.mark.parametrize(
     ("log", "why"),
     [
-        (green(), "the log was closed before anything was healed"),
+        (green(), "the run ended without a final check of recovery"),
         (
             green().add(22, "scenario", None, "recovery", skipped="the run was FAIL before (steps)"),
             "the run was FAIL before",

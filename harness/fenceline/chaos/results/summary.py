@@ -239,8 +239,9 @@ class CampaignSummary:
         decided = self.counts[Verdict.PASS] + self.counts[Verdict.FAIL]
         if decided < self.required_episodes:
             reasons.append(
-                f"{decided} of {len(self.episodes)} episodes passed or failed, and the plan requires at least "
+                f"only {decided} episode{'s' * (decided != 1)} got a verdict of PASS or FAIL, and `min_decided` is "
                 f"{self.required_episodes}"
+                + (": raise the plan's `time`, or lower `min_decided`" if decided == len(self.episodes) else "")
             )
         return "; ".join(reasons) or None
 

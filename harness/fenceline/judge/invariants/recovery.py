@@ -59,7 +59,7 @@ def cluster_recovers(history: History) -> CheckResult:
     check = first(history.of(Recovery))
     if healing is None or (check and check.skipped):
         skipped = check.skipped if check else ""
-        return tally.result("", otherwise=skipped or "the log was closed before anything was healed")
+        return tally.result("", otherwise=skipped or "the run ended without a final check of recovery")
     unhealed = [record for record in fault_records(history) if record.unhealed and record.healed_ns is None]
     for record in unhealed:
         reason = f"the fault {record.title} could not be healed: {record.unhealed and record.unhealed.reason}"

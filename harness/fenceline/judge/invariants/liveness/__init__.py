@@ -128,8 +128,11 @@ def _judge_incidents(history: History, tally: Tally, seen: list[Incident], sympt
             )
             tally.add(verdict, span, reason, kind=kind, service=name)
         elif exempt and incident.seconds > allowed_s:
+            # Each exemption is explained by its longest use.
+            details = {use.name: use.detail for use in sorted(counted.uses, key=lambda use: use.seconds)}
             overruns.append(
-                f"{name} {symptom} for {_seconds_text(incident)}, over its budget of {allowed_s:g} s, but {exempt}"
+                f"{name} {symptom} for {_seconds_text(incident)}, over its budget of {allowed_s:g} s, but {exempt}: "
+                + ", and ".join(details.values())
             )
     return overruns
 
