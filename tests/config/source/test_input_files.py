@@ -242,6 +242,7 @@ def test_no_name_in_an_archive_leads_out_of_the_project(tmp_path):
     assert sorted(name for name in project.files if name.startswith("config/")) == [
         "config/.fenceline/adoption.json",
         "config/.fenceline/adoption.md",
+        "config/.fenceline/hashes.json",
         "config/abs/corosync.conf",
         "config/up/crm.txt",
         "config/up/crm.txt-2",
