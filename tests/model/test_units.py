@@ -3,8 +3,10 @@
 from __future__ import annotations
 
 import pytest
+from pydantic import TypeAdapter
 
-from fenceline.model.units import format_duration, parse_duration, parse_size
+from fenceline.model.load import TopologyError, load_with_overrides
+from fenceline.model.units import DecisecondSetting, MillisecondSetting, format_duration, parse_duration, parse_size
 
 
 @pytest.mark.parametrize(
@@ -32,6 +34,31 @@ def test_duration(text, seconds):
 def test_invalid_duration(text):
     with pytest.raises(ValueError):
         parse_duration(text)
+
+
+@pytest.mark.parametrize(
+    ("setting", "value", "advice"),
+    [
+        (MillisecondSetting, 3000, "3000ms if .* milliseconds.* 3000s"),
+        (MillisecondSetting, "50", "50ms if"),
+        (DecisecondSetting, 600, "60s if .* tenths.* 600s"),
+        (DecisecondSetting, 7, "700ms if"),
+    ],
+)
+def test_a_number_that_may_have_been_copied_needs_a_unit(setting, value, advice):
+    with pytest.raises(ValueError, match=f"give a unit: {advice}"):
+        TypeAdapter(setting).validate_python(value)
+
+
+@pytest.mark.parametrize(("value", "seconds"), [(3, 3), (30.0, 30), ("3000ms", 3), ("3000s", 3000)])
+def test_a_millisecond_setting_loads_again_after_it_was_saved(value, seconds):
+    adapter = TypeAdapter(MillisecondSetting)
+    assert adapter.validate_python(adapter.dump_python(adapter.validate_python(value))) == seconds
+
+
+def test_a_token_from_corosync_conf_is_refused():
+    with pytest.raises(TopologyError, match="token.*give a unit: 3000ms"):
+        load_with_overrides("web-iscsi", (), {"stack": {"token": 3000}}, "")
 
 
 @pytest.mark.parametrize(

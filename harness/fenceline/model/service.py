@@ -16,7 +16,7 @@ from fenceline.model.guarantees import DATABASE_PROTOCOLS, Guarantees
 from fenceline.model.login import DEFAULT_LOGIN, Login
 from fenceline.model.storage import storage_kinds, with_disk_fields
 from fenceline.model.strict import GuestPath, Mountpoint, Name, SingleLine, Strict
-from fenceline.model.units import Duration
+from fenceline.model.units import DecisecondSetting, Duration
 
 
 class Vip(Strict):
@@ -211,7 +211,7 @@ class NfsClient(Strict):
         None, description="with stack.config: the exported path that it mounts; default: that of the group's export"
     )
     port: int = Field(80, ge=1, le=65535, description="the port on which its ledger application is probed")
-    timeo: Duration = Field(60.0, ge=0.1, description="time until a request is repeated")
+    timeo: DecisecondSetting = Field(60.0, ge=0.1, description="time until a request is repeated")
     retrans: int = Field(2, ge=0)
     hard: bool = Field(True, description="I/O waits while the server is down; otherwise it fails after timeo x retrans")
     sync: bool = Field(True, description="a record is on the server before it is acknowledged")

@@ -20,7 +20,7 @@ from fenceline.core.registry import Registry, stale_checkout
 from fenceline.model.log_format import LogFormat
 from fenceline.model.strict import Name, SingleLine, Strict
 from fenceline.model.topology_view import TopologyView
-from fenceline.model.units import Duration
+from fenceline.model.units import Duration, MillisecondSetting
 
 
 class Heuristics(Strict):
@@ -29,9 +29,9 @@ class Heuristics(Strict):
     mode: Literal["on", "sync", "off"] = Field(
         "sync", description="on: run at an interval and on membership changes; sync: only on membership changes"
     )
-    interval: Duration = Field(30.0, ge=1, description="time between two runs, in the mode on")
-    timeout: Duration = Field(5.0, ge=0.1, description="timeout for all commands together")
-    sync_timeout: Duration = Field(15.0, ge=0.1, description="the same timeout during a membership change")
+    interval: MillisecondSetting = Field(30.0, ge=1, description="time between two runs, in the mode on")
+    timeout: MillisecondSetting = Field(5.0, ge=0.1, description="timeout for all commands together")
+    sync_timeout: MillisecondSetting = Field(15.0, ge=0.1, description="the same timeout during a membership change")
     commands: dict[Name, Annotated[str, Field(pattern=r"^/\S")]] = Field(
         min_length=1, description="command lines by name; exit status 0 means healthy"
     )
@@ -50,17 +50,17 @@ class Quorum(Strict):
             "(lowest, highest), or with the node of this name"
         ),
     )
-    device_timeout: Duration = Field(
+    device_timeout: MillisecondSetting = Field(
         10.0, ge=0.1, description="time after which the quorum device's vote counts as lost"
     )
-    sync_timeout: Duration = Field(
+    sync_timeout: MillisecondSetting = Field(
         30.0,
         ge=0.1,
         description=(
             "the same timeout during a membership change; SBD requires it to be shorter than its watchdog timeout"
         ),
     )
-    connect_timeout: Duration = Field(
+    connect_timeout: MillisecondSetting = Field(
         default_factory=lambda fields: 0.8 * fields.get("device_timeout", 0.0),
         ge=0.1,
         description="timeout for connecting to the quorum device; default: 0.8 x device_timeout",
@@ -78,7 +78,7 @@ class Quorum(Strict):
     last_man_standing: bool = Field(
         False, description="lower the expected votes after each loss, so that the cluster survives successive losses"
     )
-    last_man_standing_window: Duration = Field(
+    last_man_standing_window: MillisecondSetting = Field(
         10.0, ge=0.1, description="time from a loss until the expected votes are lowered"
     )
     wait_for_all: bool = Field(

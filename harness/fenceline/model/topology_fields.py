@@ -24,7 +24,7 @@ from fenceline.model.stack import STACKS, StackModel, default_stack
 from fenceline.model.storage import Disk, StorageKind, storage_kinds, storage_kinds_in, storage_model
 from fenceline.model.strict import Name, SingleLine, Strict
 from fenceline.model.topology_view import NetworkRole, NodeRole
-from fenceline.model.units import Bandwidth, Duration, Size
+from fenceline.model.units import Bandwidth, Duration, MillisecondSetting, Size
 from fenceline.model.virtual_machines import virtual_machine_packages
 
 # Both sections are built from the installed plug-ins, so a type checker sees only what all plug-ins have in common.
@@ -104,7 +104,7 @@ class Bond(Strict):
     monitor: Literal["mii", "arp"] = Field(
         "mii", description="mii: a leg works while it has a link; arp: while another member answers ARP through it"
     )
-    interval: Duration = Field(0.1, ge=0.01, le=10, description="miimon or arp_interval")
+    interval: MillisecondSetting = Field(0.1, ge=0.01, le=10, description="miimon or arp_interval")
 
 
 class Network(Strict):

@@ -74,11 +74,33 @@ def format_duration(seconds: float) -> str:
     return f"{seconds * 1000:.12g}ms" if seconds < 1 else f"{seconds:.12g}s"
 
 
+def _needs_unit(unit: str, per_second: int, smallest: int) -> BeforeValidator:
+    """Return a validator that refuses a bare integer from ``smallest`` on: it may have been copied, and be in ``unit``.
+
+    A float passes. The software takes none, and Fenceline's own code passes seconds in that form.
+    """
+
+    def check(value: object) -> object:
+        is_integer = isinstance(value, int | str) and re.fullmatch(r"\s*[0-9]{1,15}\s*", str(value))
+        if is_integer and (number := int(str(value))) >= smallest:
+            copied = f"{number}ms" if per_second == 1000 else format_duration(number / per_second)
+            raise ValueError(
+                f"give a unit: {copied} if {number} is in {unit}, as in the software's own configuration, "
+                f"or else {number}s"
+            )
+        return value
+
+    return BeforeValidator(check)
+
+
 Duration = Annotated[
     float,
     BeforeValidator(parse_duration, json_schema_input_type=str | float),
     PlainSerializer(format_duration, return_type=str),
 ]
+#: Durations that the software's own configuration counts in another unit. No such setting is below 10 ms.
+MillisecondSetting = Annotated[Duration, _needs_unit("milliseconds", 1000, smallest=10)]
+DecisecondSetting = Annotated[Duration, _needs_unit("tenths of a second", 10, smallest=1)]
 Size = Annotated[int, BeforeValidator(parse_size, json_schema_input_type=str | int)]
 Bandwidth = Annotated[
     int,

@@ -16,7 +16,7 @@ from fenceline.model.stack import Quorum, StackModel
 from fenceline.model.storage import storage_kinds_in
 from fenceline.model.strict import Name, SingleLine, Strict
 from fenceline.model.topology_view import TopologyView
-from fenceline.model.units import Duration, parse_duration
+from fenceline.model.units import Duration, MillisecondSetting, parse_duration
 from fenceline.stacks.pacemaker.logs import BEFORE_EXIT_STATUS, LOG_FORMAT, PACEMAKER_LOG
 
 _TOKEN_COEFFICIENT_S = 0.65  # corosync.conf(5)
@@ -133,13 +133,13 @@ class PacemakerSettings(StackModel):
     remote_reconnect_s: ClassVar[float] = 10.0
 
     kind: Literal["pacemaker"] = "pacemaker"
-    token: Duration = Field(
+    token: MillisecondSetting = Field(
         3.0,
         ge=0.1,
         description="Corosync's token timeout, for any size; absent: 3s, plus 650ms for each member beyond two",
     )
-    consensus: Duration | None = Field(None, description="absent: 1.2 x token, corosync's own default")
-    join: Duration | None = Field(
+    consensus: MillisecondSetting | None = Field(None, description="absent: 1.2 x token, corosync's own default")
+    join: MillisecondSetting | None = Field(
         None,
         ge=0.001,
         description=(

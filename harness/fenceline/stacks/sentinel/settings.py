@@ -14,7 +14,7 @@ from fenceline.model.mistakes import Mistake
 from fenceline.model.replicating_stack import ReplicatingStackModel
 from fenceline.model.stack import Quorum
 from fenceline.model.topology_view import TopologyView
-from fenceline.model.units import Duration
+from fenceline.model.units import MillisecondSetting
 
 LOGS = ("/var/log/redis/sentinel.log", "/var/log/redis/server.log")
 _ELECTION_S = 2.0  # from the first Sentinel's suspicion until a majority has chosen one to lead the failover
@@ -37,8 +37,10 @@ class SentinelSettings(ReplicatingStackModel):
     membership: ClassVar[Path] = Path(__file__).with_name("membership.py")
 
     kind: Literal["sentinel"]
-    down_after: Duration = Field(30.0, ge=0.1, description="down-after-milliseconds: how long a server may be silent")
-    failover_timeout: Duration = Field(
+    down_after: MillisecondSetting = Field(
+        30.0, ge=0.1, description="down-after-milliseconds: how long a server may be silent"
+    )
+    failover_timeout: MillisecondSetting = Field(
         180.0, ge=1, description="failover-timeout: a failover that fails is tried again after twice this time"
     )
     persistence: Literal["always", "everysec", "snapshots", "off"] = Field(

@@ -7,7 +7,7 @@ from typing import Literal
 from pydantic import Field
 
 from fenceline.model.strict import Name, Strict
-from fenceline.model.units import Duration, Size
+from fenceline.model.units import DecisecondSetting, Duration, Size
 
 _DEFAULT_MIN_RATE = 250 * 1024  # bytes/s that a resync keeps under load by default (c-min-rate in drbd.conf(5))
 
@@ -53,7 +53,7 @@ class Drbd(Strict):
         "disconnect", "consensus", "violently-as0p", "discard-secondary", "call-pri-lost-after-sb"
     ] = "disconnect"
     after_sb_2pri: Literal["disconnect", "violently-as0p", "call-pri-lost-after-sb"] = "disconnect"
-    timeout: Duration = Field(
+    timeout: DecisecondSetting = Field(
         6.0, ge=0.1, le=60, description="a peer that does not answer for this long is considered lost"
     )
     connect_int: Duration = Field(10.0, ge=1, le=120, description="time between two attempts to connect")

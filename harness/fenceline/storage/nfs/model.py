@@ -7,7 +7,7 @@ from typing import Literal
 from pydantic import Field
 
 from fenceline.model.strict import Name, Strict
-from fenceline.model.units import Duration, Size
+from fenceline.model.units import DecisecondSetting, Duration, Size
 
 
 class Export(Strict):
@@ -25,7 +25,7 @@ class Nfs(Strict):
     exports: tuple[Export, ...] = Field(min_length=1)
     version: Literal["3", "4.1", "4.2"] = "4.2"
     hard: bool = Field(True, description="I/O waits while the server is down; otherwise it fails after timeo x retrans")
-    timeo: Duration = Field(60.0, ge=0.1, description="time until a request is repeated")
+    timeo: DecisecondSetting = Field(60.0, ge=0.1, description="time until a request is repeated")
     retrans: int = Field(2, ge=0)
     grace: Duration = Field(
         90.0,
