@@ -110,12 +110,12 @@ def test_the_error_has_the_programs_own_output(tmp_path):
     ("is_own", "kinds", "error"),
     [
         (True, ["agent.start"], StartFailed),
-        (False, ["agent.start"], ClusterError),
+        (False, ["agent.start"], StartFailed),
         (True, [], ClusterError),
         (True, ["agent.start", "power.off"], ClusterError),
     ],
 )
-def test_only_the_users_files_on_working_machines_are_blamed_for_an_unhealthy_start(tmp_path, is_own, kinds, error):
+def test_an_unhealthy_start_is_blamed_on_the_cluster_only_if_its_machines_work(tmp_path, is_own, kinds, error):
     topology = FINAL if is_own else load_with_overrides("web-iscsi", (), None, "")
     with make_cluster(topology, tmp_path) as cluster:
         cluster.problems = lambda: ["the service does not answer on its VIP"]
@@ -125,6 +125,7 @@ def test_only_the_users_files_on_working_machines_are_blamed_for_an_unhealthy_st
         with pytest.raises(ClusterError, match="does not answer on its VIP") as caught:
             Waits(cluster).healthy(1, may_clean_up=True)
     assert type(caught.value) is error
+    assert error is ClusterError or not caught.value.detail
 
 
 @pytest.mark.parametrize(("result", "is_blamed"), [("error", True), ("Timed Out", False)])

@@ -16,7 +16,6 @@ from fenceline.machines.console import last_lines
 from fenceline.machines.protocol import Power
 from fenceline.model.cluster_status import FailedAction
 from fenceline.model.event import AgentStart, LockTest, PoweredOff, PoweredOn, Reply, events_of, is_event
-from fenceline.model.host_access import project_files
 
 #: Seconds within which an NFS client tests its lock once the server's grace period is over. It retries with a backoff
 #: of up to 15 s (Linux's NFS4_POLL_RETRY_MAX).
@@ -126,9 +125,10 @@ class Waits:
                 machines that boot at the same time can be too slow for a resource agent's timeout.
 
         Raises:
-            StartFailed: With ``may_clean_up``, as soon as it is clear that a resource does not start, or if the user's
-                own configuration does not become healthy.
-            ClusterError: If problems remain after ``within`` seconds. The error lists them, with the tail of a console.
+            StartFailed: With ``may_clean_up``, as soon as it is clear that a resource does not start, or if the cluster
+                does not become healthy although its machines and the host work.
+            ClusterError: If problems remain after ``within`` seconds. The error lists them. If a machine did not boot
+                or lost power, it has the tail of a console.
         """
         cluster = self._cluster
         deadline = Deadline(cluster.clock, within)
@@ -175,18 +175,17 @@ class Waits:
                 )
                 message = f"{cluster.topology.name} was not healthy after {deadline.elapsed_s:.1f} s: "
                 message += "; ".join(problems) + self._probe_errors() + overload_hint
-                if may_clean_up and not overload_hint and self._runs_user_files_on_working_machines():
-                    raise StartFailed(message)
+                if self._have_machines_worked():  # their consoles show only what every boot prints
+                    raise StartFailed(message) if may_clean_up and not overload_hint else ClusterError(message)
                 raise ClusterError(message, last_lines(cluster.consoles / f"{suspect}.log", "console"))
             cluster.clock.sleep(paced(0.2, cluster.clock))
 
-    def _runs_user_files_on_working_machines(self) -> bool:
-        """Return whether the cluster runs the user's files, and all its members booted and stayed on."""
+    def _have_machines_worked(self) -> bool:
+        """Return whether all members of the cluster booted and stayed on."""
         topology, events = self._cluster.topology, self._cluster.log.events()
         booted = {event.node for event in events if isinstance(event, AgentStart)}
         has_lost_power = any(isinstance(event, PoweredOff) for event in events)
-        is_own = topology.stack.runs_own_configuration or any(project_files(topology))
-        return is_own and booted >= set(topology.cluster_nodes) and not has_lost_power
+        return booted >= set(topology.cluster_nodes) and not has_lost_power
 
     def _probe_errors(self) -> str:
         """Return a clause for each service whose last probe failed."""

@@ -5,6 +5,7 @@ from __future__ import annotations
 import pytest
 
 from fenceline.diagnosis.run_record import RunRecord
+from fenceline.model.event import Ready
 from fenceline.report.explanation.account import explain
 from fenceline.report.explanation.commands import next_commands
 from fenceline.report.explanation.terminal import failure_text
@@ -90,6 +91,13 @@ def test_only_a_scenario_gets_a_pytest_command(tmp_path, origin):
 def test_the_first_repetition_can_be_rerun(tmp_path):
     run = saved(tmp_path, double_mount(), origin="a.feature::test_x[1]", repeated=True)
     assert next_commands(run)["rerun"].endswith("--fenceline-repeat=2")
+
+
+def test_a_cluster_that_never_was_ready_shows_no_failed_budget(tmp_path):
+    log = outage(60)
+    log.events[:] = [event for event in log.events if not isinstance(event, Ready)]
+    text = failure_text(saved(tmp_path, log))
+    assert text.startswith("INVALID: evidence: the cluster was never ready") and "FAIL" not in text
 
 
 def test_a_guest_cannot_move_the_cursor(tmp_path):

@@ -29,7 +29,7 @@ def failure_text(run: RunRecord) -> str:
     judgement, account = run.judgement, explain(run)
     opening = "\n".join(map(unwrapped, opening_of(run, account)))
     # The other checks of a cluster that never started only repeat that, as an outage and as moves without a fault.
-    has_details = judgement.verdict is not Verdict.INVALID or not run.history.has("start.failed")
+    has_details = run.history.is_ready or judgement.verdict not in (Verdict.INVALID, Verdict.BROKEN)
     details = [
         results_table_text(_without_repetitions(judgement, opening)),
         "\n".join(filter(None, (downtime_text(judgement), exemptions_text(judgement), conditions_text(judgement)))),
