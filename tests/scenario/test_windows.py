@@ -147,7 +147,9 @@ def test_a_later_step_gives_the_cluster_no_more_time(context, between):
     context.clock.soon(22, context.cluster.machines["rs-01"].power_off, "fence")
     for step in between:
         scenario.step(step)
-    with pytest.raises(CheckFailed, match='not within 10 s of "the heartbeat network of the active node is cut"'):
+    with pytest.raises(
+        CheckFailed, match='not (happen )?within 10 s of "the heartbeat network of the active node is cut"'
+    ):
         scenario.step("Then the active node is fenced within 10 seconds")
     scenario.step("Then the active node is fenced within 25 seconds")
 
@@ -182,7 +184,7 @@ def test_an_awaited_recovery_restarts_deadlines_but_hides_no_fencing(context):
     run(context, "fault 2")
     with pytest.raises(CheckFailed, match='rs-01 was fenced.*"fault 1"'):
         scenario.step("Then nobody is fenced")
-    with pytest.raises(CheckFailed, match='not within 5 s of "fault 2"'):
+    with pytest.raises(CheckFailed, match='not (happen )?within 5 s of "fault 2"'):
         scenario.step("Then the standby is fenced within 5 seconds")
 
 

@@ -21,7 +21,7 @@ from tests.steps.colours import SOON, A, B, acted, fault_was, green, interim, ke
 
 def test_relocates(context, reply):
     reply("rs-01")
-    red(assertions.relocates, context, "web", B, SOON, match="web answered by rs-02: not within")
+    red(assertions.relocates, context, "web", B, SOON, match="web answered by rs-02, but .* within")
     reply("rs-02", ok=False)
     reply("rs-02", service="other")
     reply("rs-02", sent_ago=60)  # sent before the fault
@@ -42,14 +42,14 @@ def test_failed_relocation_hints_at_boot_time(context, reply):
 def test_late_relocation_fails(context, reply):
     fault_was(context, 40)
     reply("rs-02")
-    red(assertions.relocates, context, "web", B, "30", match="but after 40")
+    red(assertions.relocates, context, "web", B, "30", match="happened after 40")
 
 
 def test_answers(context, reply):
     reply("rs-01", ok=False)
     reply("rs-01", sent_ago=60)
     reply("rs-01", service="other")
-    red(assertions.answers, context, "web", SOON, match="web answering: not within")
+    red(assertions.answers, context, "web", SOON, match="web answering, but .* within")
     reply(None)
     green(assertions.answers, context, "web", "5")
 
@@ -89,7 +89,7 @@ def test_answers_by_a_node_that_is_lost_do_not_count(context, reply):
     )
     log.record("fault", None, "fault.injected", {"id": 1})
     with keep(context, reply, "rs-01"):
-        red(assertions.answers, context, "web", "4", match="web answering: not within")
+        red(assertions.answers, context, "web", "4", match="web answering, but .* within")
     fault_was(context, 0)
     with keep(context, reply, "rs-02"):
         green(assertions.answers, context, "web", "5")
@@ -119,14 +119,14 @@ def test_stops_answering(context, reply):
     reply("rs-01")
     reply(None, ok=False, sent_ago=60)
     reply(None, ok=False, service="other")
-    red(assertions.stops_answering, context, "web", SOON, match="web not answering: not within")
+    red(assertions.stops_answering, context, "web", SOON, match="web not answering, but .* within")
     reply(None, ok=False)
     green(assertions.stops_answering, context, "web", "5")
 
 
 def test_lost_probes_between_good_ones_are_no_outage(context, reply):
     with keep(context, reply, "rs-01"), context.clock.every(0.05, lambda: reply(None, ok=False)):
-        red(assertions.stops_answering, context, "web", "5", match="web not answering: not within")
+        red(assertions.stops_answering, context, "web", "5", match="web not answering, but .* within")
 
 
 def test_stays(context, reply):
@@ -143,10 +143,10 @@ def test_request_sent_during_injection_does_not_count(context, emit, reply):
     reply("rs-02", sent_ago=4.9)
     emit(None, "fault.injected", seconds_ago=4.8, id=1)
     emit("rs-01", "listen", port=80, present=True)
-    red(assertions.answers, context, "web", "5.2", match="web answering: not within")
-    red(assertions.relocates, context, "web", B, "5.2", match="web answered by rs-02: not within")
-    red(assertions.restarted_in_place, context, "web", A, "5.2", match="web restarted on rs-01: not within")
-    red(directors.machine_answers, context, A, "web", "5.2", match="web answered by rs-01: not within")
+    red(assertions.answers, context, "web", "5.2", match="web answering, but .* within")
+    red(assertions.relocates, context, "web", B, "5.2", match="web answered by rs-02, but .* within")
+    red(assertions.restarted_in_place, context, "web", A, "5.2", match="web restarted on rs-01, but .* within")
+    red(directors.machine_answers, context, A, "web", "5.2", match="web answered by rs-01, but .* within")
 
 
 def test_stays_needs_a_reply(context, reply):
@@ -172,7 +172,7 @@ def test_restarted_in_place(context, emit, reply):
     red(assertions.restarted_in_place, context, "web", A, SOON, match="its application did not start")
     fault_was(context, 0)
     emit("rs-01", "listen", port=80, present=True)
-    red(assertions.restarted_in_place, context, "web", A, SOON, match="web restarted on rs-01: not within")
+    red(assertions.restarted_in_place, context, "web", A, SOON, match="web restarted on rs-01, but .* within")
     fault_was(context, 0)
     emit("rs-01", "listen", port=80, present=True)
     context.clock.sleep(0.1)
@@ -208,7 +208,7 @@ def test_a_reply_without_a_sender_counts_for_the_holder_of_the_vip(context, emit
 def test_loses_quorum(context, emit):
     emit("rs-01", "quorum", quorate=True, members=["rs-01"])
     emit("rs-02", "quorum", quorate=False, members=["rs-02"])
-    red(assertions.loses_quorum, context, A, SOON, match="rs-01 without quorum: not within")
+    red(assertions.loses_quorum, context, A, SOON, match="rs-01 without quorum, but .* within")
     emit("rs-01", "quorum", quorate=False, members=["rs-01"])
     green(assertions.loses_quorum, context, A, "5")
 
@@ -265,7 +265,7 @@ def test_runs_nowhere(context, hold):
     hold("rs-02", "mount /srv/www")
     red(assertions.runs_nowhere, context, "web", SOON, match="rs-02 holds the mount")
     context.cluster.machines["rs-02"].power_off()
-    red(assertions.runs_nowhere, context, "web", SOON, match="but after 0.7 s")
+    red(assertions.runs_nowhere, context, "web", SOON, match="happened after 0.7 s")
     green(assertions.runs_nowhere, context, "web", "5")
 
 

@@ -58,6 +58,6 @@ def test_clients_behind_a_router_are_answered(context):
     record_reply(ok=False)
     record_reply(sent_ago=5)
     record_reply(service="mail")
-    red(clients.answers_routed, context, "web", "0.2", match="behind a router: not within 0.2 s")
+    red(clients.answers_routed, context, "web", "0.2", match="behind a router, but .* within 0.2 s")
     record_reply()
     green(clients.answers_routed, context, "web", "5")

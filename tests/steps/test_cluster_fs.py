@@ -114,10 +114,10 @@ def test_written_again(farm):
     red(cluster_fs.written_again, farm, "web", FIRST, "0.1", match="rs-01 did not lose another node")
     lose(farm)
     write(farm, A)  # before the lock manager knows
-    red(cluster_fs.written_again, farm, "web", FIRST, "2", match="web written through rs-01: not within")
+    red(cluster_fs.written_again, farm, "web", FIRST, "2", match="web written through rs-01, but .* within")
     write(farm, B)
     write(farm, A, ok=False)
-    red(cluster_fs.written_again, farm, "web", FIRST, "0.2", match="not within")
+    red(cluster_fs.written_again, farm, "web", FIRST, "0.2", match="not (happen )?within")
     write(farm, A)
     green(cluster_fs.written_again, farm, "web", FIRST, "5")
 
@@ -126,7 +126,7 @@ def test_written_again_after_a_fault_was_healed(farm):
     """The loss preceded the heal. Records from before the heal do not count."""
     lose(farm, 3)
     acted(farm)
-    red(cluster_fs.written_again, farm, "web", FIRST, "0.2", match="web written through rs-01: not within")
+    red(cluster_fs.written_again, farm, "web", FIRST, "0.2", match="web written through rs-01, but .* within")
     write(farm, A)
     green(cluster_fs.written_again, farm, "web", FIRST, "5")
     acted(farm)
@@ -141,7 +141,7 @@ def test_written_again_after_manual_fencing(farm):
     farm.run.log.record(
         "fault", None, "fault.begin", {"id": 2, "fault": "manual-fencing", "impact": {"assumed_fenced": [B]}}
     )
-    red(cluster_fs.written_again, farm, "web", FIRST, "0.2", match="web written through rs-01: not within")
+    red(cluster_fs.written_again, farm, "web", FIRST, "0.2", match="web written through rs-01, but .* within")
     write(farm, A)
     green(cluster_fs.written_again, farm, "web", FIRST, "5")
 

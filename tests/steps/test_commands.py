@@ -225,12 +225,12 @@ def test_a_later_action_gives_a_failover_no_more_time(context, reply):
     acted(context, Change.HEAL)
     context.clock.sleep(0.1)
     reply("rs-02")
-    red(failover.fails_over, context, None, None, "1", match="but after 3.0 s")
+    red(failover.fails_over, context, None, None, "1", match="happened after 3.0 s")
     green(failover.fails_over, context, None, None, "5")
 
 
 def test_is_fenced_within_the_budget(context, emit):
-    red(failover.is_fenced_within_budget, context, A, match="not within 30 s")
+    red(failover.is_fenced_within_budget, context, A, match="not (happen )?within 30 s")
     fault_was(context, 1)
     emit("rs-01", "power.off", why="fence")
     green(failover.is_fenced_within_budget, context, A)

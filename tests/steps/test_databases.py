@@ -117,5 +117,5 @@ def test_a_later_heal_gives_a_promotion_no_more_time(context, operate, emit):
     acted(context, Change.HEAL)
     context.clock.sleep(0.1)
     operate("rs-02", "write", 2)
-    red(databases.a_replica_is_promoted, context, "5", match="not within 5 s")
+    red(databases.a_replica_is_promoted, context, "5", match="not (happen )?within 5 s")
     green(databases.a_replica_is_promoted, context, "35")

@@ -12,7 +12,7 @@ from tests.steps.colours import SOON, A, B, fault_was, green, keep, red
 
 def test_all_answered(context, reply):
     with keep(context, reply, None, ok=False):
-        red(directors.all_answered, context, "web", SOON, match="web answering: not within 0.2 s")
+        red(directors.all_answered, context, "web", SOON, match="web answering, but .* within 0.2 s")
     fault_was(context, 0)
     with keep(context, reply, "rs-02"):
         green(directors.all_answered, context, "web", SOON)
@@ -20,14 +20,14 @@ def test_all_answered(context, reply):
         with keep(
             context, reply, None, ok=False, kind="reply.routed"
         ):  # must not pass merely because those clients were ignored
-            red(directors.all_answered, context, "web", SOON, match="web answering.*: not within 0.2 s")
+            red(directors.all_answered, context, "web", SOON, match="web answering.*, but .* within 0.2 s")
 
 
 def test_all_answered_waits_for_the_last_request(context, reply):
     """A client times out after a second, so its last failure is not logged yet at the deadline."""
     fault_was(context, 0)
     with keep(context, reply, "rs-02"), keep(context, reply, None, ok=False, sent_ago=1.0):
-        red(directors.all_answered, context, "web", SOON, match="web answering.*: not within 0.2 s")
+        red(directors.all_answered, context, "web", SOON, match="web answering.*, but .* within 0.2 s")
 
 
 def test_only_answers(context, reply):
@@ -48,7 +48,7 @@ def test_director_answers_if_it_has_the_vip(tmp_path):
     """The replies come from a real server or from an NFS server's client, so the step could never pass otherwise."""
     with make_cluster(load_topology("lvs-keepalived"), tmp_path) as cluster:
         context = make_context(cluster, tmp_path, "web")
-        red(directors.machine_answers, context, B, "web", SOON, match="web answered by lb2: not within")
+        red(directors.machine_answers, context, B, "web", SOON, match="web answered by lb2, but .* within")
         cluster.log.record("guest", "lb2", "address", {"ip": "192.168.70.200", "device": "eth1", "present": True})
         cluster.log.record(
             "client",
@@ -116,7 +116,7 @@ def test_resumed_director_still_has_the_vip(tmp_path):
 
         happens("address", "lb1", ip="192.168.70.200", device="eth1", present=True)
         happens("power.paused", "lb1")
-        red(assertions.relocates, context, "web", A, SOON, match="web answered by way of lb1: not within")
+        red(assertions.relocates, context, "web", A, SOON, match="web answered by way of lb1, but .* within")
         has("lb2", True)
         green(assertions.relocates, context, "web", B, "5")
         red(assertions.relocates, context, "web", A, SOON)
@@ -130,7 +130,7 @@ def test_a_machine_that_drops_out_behind_a_balancer_answers_only_when_it_is_back
         with keep(context, reply, node):
             context.clock.sleep(seconds)
     with keep(context, reply, "rs-02"):
-        red(directors.machine_answers, context, B, "web", "5", match="but after 21")
+        red(directors.machine_answers, context, B, "web", "5", match="happened after 21")
         green(directors.machine_answers, context, B, "web", "25")
 
 
@@ -138,6 +138,6 @@ def test_machine_answers(context, reply):
     reply("rs-01")
     reply("rs-02", sent_ago=60)
     reply("rs-02", ok=False)
-    red(directors.machine_answers, context, B, "web", SOON, match="web answered by rs-02: not within")
+    red(directors.machine_answers, context, B, "web", SOON, match="web answered by rs-02, but .* within")
     reply("rs-02")
     green(directors.machine_answers, context, B, "web", "5")

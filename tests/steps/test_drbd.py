@@ -73,7 +73,7 @@ def ledger(replicas):
 
 def test_both_replicas_are_the_same(replicas, report):
     for node in ("node1", "node2"):
-        red(drbd.in_sync, replicas, "r0", "0.2", match="both replicas of r0 up to date: not within")
+        red(drbd.in_sync, replicas, "r0", "0.2", match="both replicas of r0 up to date, but .* within")
         report("drbd.connection", node, connection="Connected")
         report("drbd.disk", node, disk="UpToDate", peer_disk="UpToDate")
         report("drbd.oos", node, kib=0)
@@ -87,7 +87,7 @@ def test_both_replicas_are_the_same(replicas, report):
 
 def test_split_brain_is_reported(replicas, report):
     report("drbd.helper", "node1", helper="fence-peer", status=None)
-    red(drbd.split_brain_reported, replicas, "r0", "0.1", match="DRBD reporting a split brain of r0: not within")
+    red(drbd.split_brain_reported, replicas, "r0", "0.1", match="DRBD reporting a split brain of r0, but .* within")
     green(invariant_holds("no split brain"), replicas)
     report("drbd.helper", "node1", helper="split-brain", status=None)
     green(drbd.split_brain_reported, replicas, "r0", "5")
@@ -100,7 +100,7 @@ def test_split_brain_is_reported(replicas, report):
 def test_primary_role(replicas, report):
     report("drbd.role", "node1", role="Primary")
     report("drbd.role", "node2", role="Secondary")
-    red(drbd.becomes_primary, replicas, B, "r0", "0.1", match="node2 primary of r0: not within")
+    red(drbd.becomes_primary, replicas, B, "r0", "0.1", match="node2 primary of r0, but .* within")
     green(drbd.not_primary, replicas, B, "r0", "0.1")
     report("drbd.role", "node2", role="Primary")
     green(drbd.becomes_primary, replicas, B, "r0", "5")
@@ -109,7 +109,7 @@ def test_primary_role(replicas, report):
 
 def test_an_outdated_replica(replicas, report):
     report("drbd.disk", "node1", disk="Outdated", peer_disk="UpToDate", replication="Off")
-    red(drbd.is_outdated, replicas, "r0", B, "0.1", match="node2's replica of r0 outdated: not within")
+    red(drbd.is_outdated, replicas, "r0", B, "0.1", match="node2's replica of r0 outdated, but .* within")
     report("drbd.disk", "node2", disk="Outdated", peer_disk="UpToDate", replication="Off")
     green(drbd.is_outdated, replicas, "r0", B, "5")
 

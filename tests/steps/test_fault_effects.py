@@ -267,7 +267,7 @@ def test_a_director_must_still_answer_when_the_fault_has_shown(tmp_path):
         record("fault", None, "fault.injected", {"id": 1})
         start_s = context.clock.now()
         with context.clock.every(0.05, lambda: reply(context, "www1" if context.clock.now() < start_s + 2.5 else None)):
-            red(directors.machine_answers, context, A, "web", "10", match="by lb1: not within")
+            red(directors.machine_answers, context, A, "web", "10", match="by lb1, but .* within")
 
 
 @pytest.mark.parametrize("has_later_action", [False, True])
@@ -299,7 +299,7 @@ def test_a_later_action_gives_failing_writes_no_more_time(cut):
     with workload(cut, writes_fail=lambda t: 0.2 < t < 8):
         cut.clock.sleep(12)
         acted(cut, Change.HEAL)
-        red(assertions.relocates, cut, "web", B, "5", match="but after 8.1 s")
+        red(assertions.relocates, cut, "web", B, "5", match="happened after 8.1 s")
         green(assertions.relocates, cut, "web", B, "9")
 
 

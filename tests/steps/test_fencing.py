@@ -46,11 +46,11 @@ def test_a_fencing_that_a_when_step_awaited_counts_too(context, emit):
 
 
 def test_is_fenced(context, emit):
-    red(assertions.is_fenced, context, A, SOON, match="rs-01 fenced: not within 0.2 s of")
+    red(assertions.is_fenced, context, A, SOON, match="rs-01 fenced, but .* within 0.2 s of")
     emit("rs-02", "power.off", why="fence")
-    red(assertions.is_fenced, context, A, "0.1", match="not within")
+    red(assertions.is_fenced, context, A, "0.1", match="not (happen )?within")
     emit("rs-01", "power.off", why="crash")
-    red(assertions.is_fenced, context, A, "0.1", match="not within")
+    red(assertions.is_fenced, context, A, "0.1", match="not (happen )?within")
     emit("rs-01", "power.off", why="fence")
     fault_was(context, 0.1)
     green(assertions.is_fenced, context, A, "5")
@@ -59,12 +59,12 @@ def test_is_fenced(context, emit):
 def test_node_without_power_is_fenced_when_its_device_reports_success(context, emit):
     fault_was(context, 1)
     emit("rs-01", "bmc.done", 0.9, action="off", ok=True)
-    red(assertions.is_fenced, context, A, "2", match="rs-01 fenced: not within")  # it is on
+    red(assertions.is_fenced, context, A, "2", match="rs-01 fenced, but .* within")  # it is on
     emit("rs-01", "power.off", 0.8, why="power_off")
     emit("rs-01", "bmc.done", 0.7, action="off", ok=False)
     emit("rs-01", "bmc.done", 0.7, action="status", ok=True)  # a slow device answers this long before it fences
     emit("rs-02", "bmc.done", 0.7, action="off", ok=True)
-    red(assertions.is_fenced, context, A, "4", match="rs-01 fenced: not within")
+    red(assertions.is_fenced, context, A, "4", match="rs-01 fenced, but .* within")
     fault_was(context, 1)
     emit("rs-01", "bmc.done", 0.1, action="off", ok=True)
     green(assertions.is_fenced, context, A, "5")
@@ -119,13 +119,13 @@ def test_a_fencing_before_the_fault_does_not_count(context, emit):
 def test_late_fencing_is_reported_as_late(context, emit):
     fault_was(context, 10)
     emit("rs-01", "power.off", why="fence")
-    red(assertions.is_fenced, context, A, "5", match=r"not within 5 s of .*, but after 10.0 s")
+    red(assertions.is_fenced, context, A, "5", match=r"happened after 10.0 s, not within 5 s of")
 
 
 def test_the_deadline_is_counted_from_the_fault(context, emit):
     fault_was(context, 10)
     started_at = context.clock.now()
-    red(assertions.is_fenced, context, A, "5", match="not within 5 s")
+    red(assertions.is_fenced, context, A, "5", match="not (happen )?within 5 s")
     assert context.clock.now() - started_at < 1
 
 
@@ -189,9 +189,9 @@ def test_a_fencing_during_a_timed_cut_counts_from_the_cut(context, emit):
     emit("rs-01", "power.off", why="fence")
     context.clock.sleep(10)
     acted(context, Change.HEAL)
-    red(assertions.is_fenced, context, A, "5", match="not within 5 s")
+    red(assertions.is_fenced, context, A, "5", match="not (happen )?within 5 s")
     green(assertions.is_fenced, context, A, "25")
-    red(lambda: Scenario(context).expect_event(events.PoweredOff, within_s=5), match="not within 5 s")
+    red(lambda: Scenario(context).expect_event(events.PoweredOff, within_s=5), match="not (happen )?within 5 s")
 
 
 @pytest.mark.parametrize("result", ["ok", "Timed Out"])

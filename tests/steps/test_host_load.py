@@ -20,7 +20,7 @@ def record_host_delay(context, seconds: float, period_s: float) -> None:
 def test_miss_within_the_host_delay_is_undecided(context, emit):
     fault_was(context, 8)
     emit("rs-01", "power.off", why="fence")
-    red(assertions.is_fenced, context, A, "5", match="but after 8.0 s$")
+    red(assertions.is_fenced, context, A, "5", match="happened after 8.0 s, [^;]*$")
     record_host_delay(context, 2.0, 8)
     red(assertions.is_fenced, context, A, "5", match=r"the host caused 2.0 s")
     record_host_delay(context, 2.0, 8)
@@ -39,14 +39,14 @@ def test_wait_is_extended_by_the_host_delay(context, emit):
     fault_was(context, 5)
     record_host_delay(context, 4.0, 5)
     context.clock.soon(0.3, lambda: emit("rs-01", "power.off", why="fence"))
-    with pytest.raises(Undecided, match="not within 4 s of .*; but machines waited 4"):
+    with pytest.raises(Undecided, match="not (happen )?within 4 s of .*; but machines waited 4"):
         assertions.is_fenced(context, A, "4")
 
 
 def test_wait_is_extended_at_most_by_the_deadline(context):
     fault_was(context, 8.1)
     record_host_delay(context, 8.0, 8.1)
-    with pytest.raises(Undecided, match="not within 4 s"):
+    with pytest.raises(Undecided, match="not (happen )?within 4 s"):
         assertions.is_fenced(context, A, "4")
 
 
@@ -54,7 +54,7 @@ def test_missing_event_fails_once_the_host_delay_cannot_explain_it(context):
     fault_was(context, 1)
     record_host_delay(context, 0.3, 1)
     started_at = context.clock.now()
-    red(assertions.is_fenced, context, A, "1", match=r"not within 1 s of .*; the host caused 0.3 s")
+    red(assertions.is_fenced, context, A, "1", match=r"not (happen )?within 1 s of .*; the host caused 0.3 s")
     assert context.clock.now() - started_at < 1
 
 
@@ -79,8 +79,8 @@ def test_expected_violation(context):
         context,
         "single mount",
         "2",
-        match="a violation of the invariant 'single mount': not within 2 s",
+        match="a violation of the invariant 'single mount', but .* within 2 s",
     )
     record_host_delay(context, 4.9, 5)
-    with pytest.raises(Undecided, match="a violation of the invariant 'single mount': .*; but machines waited 4"):
+    with pytest.raises(Undecided, match="a violation of the invariant 'single mount', .*; but machines waited 4"):
         assertions.invariant_violated(context, "single mount", "2")

@@ -106,7 +106,7 @@ def test_invariant_violated(judged):
         broken_after(0.3, make_violation()),
         "single mount",
         SOON,
-        match=r"not within 0.2 s .*, but after 0.3 s",
+        match=r"happened after 0.3 s, not within 0.2 s of",
     )
     with pytest.raises(FaultError, match="no invariant 'eternal peace'"):
         assertions.invariant_violated(judged(logs.green()), "eternal peace", SOON)

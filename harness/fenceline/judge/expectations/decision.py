@@ -58,8 +58,8 @@ def decide(history: History, expectation: Expectation) -> Outcome:
     if seen.at_ns is not None and seconds - seen.error_ns / SECOND <= expectation.seconds:
         message = f"{seen.what}: seen {seconds:.1f} s after {origin}, but it may have been so within the "
         return Outcome(Verdict.UNKNOWN, f"{message}{expectation.seconds:g} s allowed{detail}{hint}", seen)
-    message = f"{seen.what}: not within {expectation.seconds:g} s of {origin}"
-    message += "" if seen.at_ns is None else f", but after {seconds:.1f} s"
+    result = "did not happen" if seen.at_ns is None else f"happened after {seconds:.1f} s, not"
+    message = f"expected to see {seen.what}, but that {result} within {expectation.seconds:g} s of {origin}"
     message += remark + detail + hint
     return Outcome(Verdict.UNKNOWN if verdict is Verdict.PASS else verdict, message, seen)
 
