@@ -38,6 +38,12 @@ def test_the_opening_names_the_planted_cause(tmp_path, name):
     assert [text for text in CASES[name].get("omits", ()) if text in " ".join(opening)] == [], opening
 
 
+def test_the_events_go_on_until_a_late_step_was_met(tmp_path):
+    account = explain(causes.load("missed-deadline", tmp_path))
+    assert "but that happened after 10.8 s, not within 3 s of" in account.opening[0]
+    assert any(link.text.startswith("web-b took the address") for link in account.links)
+
+
 def test_patroni_is_not_blamed_for_a_missing_fence_device(tmp_path):
     assert not any("fenc" in link.text for link in explain(causes.load("patroni-lag", tmp_path)).links)
 

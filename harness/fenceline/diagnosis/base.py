@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterable
 from dataclasses import dataclass
 
+from fenceline.core.clock import SECOND
 from fenceline.diagnosis.failure import Failure
 from fenceline.judge.timeline.history import first, first_ns
 from fenceline.judge.timeline.intervals import Span
@@ -104,7 +105,10 @@ class Diagnosis:
         for record in reversed(failure.faults):
             senders = {sender for _, sender, _ in record.impact.dead_links}
             paused = {event.node for event in self.history.of(Paused, during=record.span)} & {*record.begin.targets}
-            silent = (record.impact.lost | paused | senders).intersection(self.topology.service_nodes)
+            # A node whose membership daemon has died reports no members, and its peers wait for their timeouts.
+            views = self.history.of(View, during=Span(record.begin.t_ns, record.begin.t_ns + SECOND))
+            crashed = {view.node for view in views if not view.members} & record.impact.victims
+            silent = (record.impact.lost | paused | senders | crashed).intersection(self.topology.service_nodes)
             if not any(self._was_watched(node, record.begin.t_ns - 1) for node in silent):
                 continue
             seen = sorted((t_ns, node) for t_ns, node in losses if t_ns >= record.begin.t_ns and node in silent)

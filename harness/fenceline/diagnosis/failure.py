@@ -31,6 +31,8 @@ _LOOKBACK_NS = 30 * SECOND
 #: The cluster logs the end of an operation up to this long after Fenceline has seen its effect.
 REPORT_DELAY_NS = SECOND // 2
 _MAX_QUOTE_LENGTH = 170
+#: If such a step's event comes late, the cluster's waits explain that. Other harms have their cause at the deadline.
+TIMED_HARMS = (Harm.DOWNTIME, Harm.NO_FENCING, Harm.PLACEMENT)
 
 
 @dataclass
@@ -40,6 +42,7 @@ class Failure:
     ``end_ns`` is the end of the period that can explain the problem, and ``incident`` the downtime that it is about.
     With ``is_error``, the harm is that requests failed at the end of that period, and not for how long.
     ``exempt`` is the downtime that the check did not count, and that therefore cannot be the cause.
+    ``awaited`` is the time that a step's event took, if it came after the deadline and no outage accounts for that.
     """
 
     run: RunRecord
@@ -49,6 +52,7 @@ class Failure:
     incident: Incident | None = None
     is_error: bool = False
     exempt: tuple[Span, ...] = ()
+    awaited: Span | None = None
 
     @property
     def history(self) -> History:
@@ -89,12 +93,13 @@ class Failure:
         history = self.history
         earliest_ns = history.ready_ns if self.start_ns > history.ready_ns else history.start_ns
         start_ns = self.faults[0].begin.t_ns if self.faults else max(earliest_ns, self.start_ns - _LOOKBACK_NS)
-        return Span(min(start_ns, self.start_ns), self.end_ns + REPORT_DELAY_NS)
+        end_ns = max(self.end_ns, self.awaited.end_ns) if self.awaited else self.end_ns
+        return Span(min(start_ns, self.start_ns), end_ns + REPORT_DELAY_NS)
 
     @cached_property
     def outage(self) -> Span:
-        """The span of the incident, or else that of the whole failure."""
-        return Span(self.incident.start_ns, self.end_ns) if self.incident else self.span
+        """The span of the incident, or else the ``awaited`` time, or else the span of the whole failure."""
+        return Span(self.incident.start_ns, self.end_ns) if self.incident else self.awaited or self.span
 
     @cached_property
     def counted(self) -> IntervalSet:
@@ -208,7 +213,12 @@ def failure_at(run: RunRecord, result: CheckResult, problem: Problem) -> Failure
     history, at_ns = run.history, problem.start_ns
     seen_ns = _first_evidence_ns(history, problem) if result.check == "steps" else None
     harm = _harm_of(result) or _observed_harm(run, problem)
-    if harm is Harm.DOWNTIME and (incident := _incident_of(run, result, problem)):
+    incident = _incident_of(run, result, problem) if harm is Harm.DOWNTIME else None
+    awaited = _awaited(history, problem) if result.check == "steps" else None
+    # The service may answer for a part of the wait, as it does on a node that has only lost its cluster software.
+    if awaited and not (incident and _is_down_throughout(history, incident, awaited)):
+        return Failure(run, harm, problem, awaited.end_ns if harm in TIMED_HARMS else at_ns, awaited=awaited)
+    if incident:
         if seen_ns is not None and seen_ns in history.span_of(incident):  # whatever came later cannot be the cause
             return Failure(run, harm, problem, seen_ns + SECOND // 5, incident, is_error=True)
         healing_ns = first_ns(event for event in history.of(Healing) if event.t_ns > incident.start_ns)
@@ -235,6 +245,23 @@ def _first_evidence_ns(history: History, problem: Problem) -> int | None:
         if PREDICATES[expectation.predicate].mode is not Mode.EVENTUALLY
         if (at_ns := outcome.observation.at_ns or FOREVER) < expectation.t_ns
     )
+
+
+def _awaited(history: History, problem: Problem) -> Span | None:
+    """Return the time until a step's event, if that came after its deadline, but before the healing."""
+    healing_ns = first_ns(event for event in history.of(Healing) if event.t_ns >= problem.start_ns)
+    return first(
+        Span(expectation.since_ns, at_ns)
+        for expectation, outcome in outcomes(history)
+        if expectation.t_ns == problem.start_ns and outcome.verdict is Verdict.FAIL
+        if PREDICATES[expectation.predicate].mode is Mode.EVENTUALLY and expectation.seconds is not None
+        if expectation.since_ns < (at_ns := outcome.observation.at_ns or FOREVER) < healing_ns
+    )
+
+
+def _is_down_throughout(history: History, incident: Incident, span: Span) -> bool:
+    down = history.span_of(incident).widened(SECOND, SECOND)
+    return span.start_ns in down and span.end_ns in down
 
 
 def _harm_of(result: CheckResult) -> Harm | None:

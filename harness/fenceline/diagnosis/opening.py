@@ -9,7 +9,7 @@ from itertools import chain
 from fenceline.core.clock import SECOND
 from fenceline.diagnosis.advice import advice_for
 from fenceline.diagnosis.base import Cause, Diagnosis, listed
-from fenceline.diagnosis.failure import Failure
+from fenceline.diagnosis.failure import TIMED_HARMS, Failure
 from fenceline.diagnosis.observed_causes import ObservedCauses
 from fenceline.diagnosis.result_text import lead_text, violations
 from fenceline.judge.timeline.history import first, first_ns
@@ -64,6 +64,9 @@ def diagnoses_of(failure: Failure) -> list[Diagnosis]:
 
 def _causes(failure: Failure) -> Iterator[Cause]:
     *storage, stack, _ = diagnoses = diagnoses_of(failure)
+    if failure.awaited and failure.harm in TIMED_HARMS:
+        # Fenceline's own observations explain failed requests, and there may have been none.
+        yield from _longest_wait(failure, [stack] if failure.harm is Harm.NO_FENCING else [*storage, stack])
     match failure.harm:
         case Harm.DOWNTIME:
             if _has_stayed(failure):
@@ -109,7 +112,7 @@ def _longest_wait(failure: Failure, diagnoses: list[Diagnosis]) -> Iterator[Caus
     unexplained, total_s = failure.downtime, failure.down_s(failure.downtime)
     seconds: dict[Cause, float] = defaultdict(float)
     obstacles, triggers, last_ns = set(), [], failure.end_ns - SECOND // 10
-    is_over = failure.incident is not None and failure.incident.end_ns == failure.end_ns
+    is_over = failure.incident.end_ns == failure.end_ns if failure.incident else failure.awaited is not None
     for wait in chain.from_iterable(diagnosis.waits() for diagnosis in diagnoses):
         share = unexplained & [wait.span]
         if wait.is_obstacle and share.holds_at(last_ns) and not is_over:

@@ -10,6 +10,9 @@ hung-application:
 long-token:
   names: ["for 32.6 s", "token 15000"]
   omits: ["fencing"]
+missed-deadline:
+  names: ["had not yet detected the loss of web-a", "waited for the fencing of web-a", "token 3000"]
+  omits: ["requests failed"]
 stale-replica:
   names: ["stale replica on bravo", "fencing dont-care"]
 patroni-lag:
