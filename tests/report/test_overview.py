@@ -38,6 +38,18 @@ def figures(night, seconds, verdict="PASS", is_over=True, **more):
     return replace(run, **{"build": str(night), "build_number": str(night)} | more)
 
 
+@pytest.mark.parametrize(
+    ("verdict", "reason", "result"),
+    [
+        ("FAIL", 'steps: "Then it moves" failed at 3 s: late', "FAIL (step)"),
+        ("FAIL", "single mount: twice", "FAIL (single mount)"),
+        ("PASS", "violated as the scenario expected: single mount", "PASS"),
+    ],
+)
+def test_a_failure_within_the_budget_names_its_check(verdict, reason, result):
+    assert overview([figures(1, 3.29, verdict, reason=reason)]).rows[0].cells["Result"] == result
+
+
 def nightly(values, updates=(), **more):
     return [
         figures(night, seconds, versions={"sbd": sum(night >= update for update in updates)}, **more)

@@ -191,6 +191,8 @@ def _show_figures(result: Result, row: Row) -> None:
     parts = [downtime_text(row.downtime)]
     if row.budget_s:
         parts.append(f"budget {row.cells['Budget']}")
+    if row.failed_check:
+        parts.append(f"failed: {row.failed_check}")
     # The history does not know of a repetition that failed before its run began.
     if row.change_s is not None and (row.change_s > 0 or result.get("status") == Status.PASSED):
         parts.append(f"change {row.cells['Change']}")

@@ -81,6 +81,13 @@ class Row:
         return self.latest.verdict
 
     @property
+    def failed_check(self) -> str:
+        """The check that made the latest build FAIL, such as "step" or "single mount". Otherwise ""."""
+        reasons = (run.reason for run in self.latest.runs if run.verdict == self.verdict == Verdict.FAIL)
+        check, separator, _ = next(reasons, "").partition(": ")  # see Judgement.reason
+        return "step" if check == "steps" else check if separator else ""
+
+    @property
     def has_failed_gate(self) -> bool:
         """Whether a percentile gate did not pass in the latest build."""
         return any(run.gate_verdict != Verdict.PASS for run in self.latest.runs)
@@ -150,9 +157,10 @@ class Row:
     def cells(self) -> dict[str, str]:
         """The text for each of ``COLUMNS``. It is not escaped."""
         bound = "≥ " if self.downtime and not self.downtime.is_over else ""
+        result = f"{self.verdict} ({self.failed_check})" if self.failed_check else str(self.verdict)
         texts = (
             self.title,
-            f"{self.verdict}, slower" if self.regression else str(self.verdict),
+            f"{result}, slower" if self.regression else result,
             seconds_text(self.downtime),
             f"{self.budget_s:g} s" if self.budget_s else _NO_VALUE,
             _NO_VALUE if self.share is None else f"{bound}{100 * self.share:.0f} %",
