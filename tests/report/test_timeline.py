@@ -132,7 +132,7 @@ def test_an_affected_storage_host_is_shown():
 
 def test_states_match_the_log():
     tooltips = tips(picture())
-    assert "power: off (fence), 45.60 s to 46.50 s" in tooltips
+    assert "power: was switched off by its fence device, 45.60 s to 46.50 s" in tooltips
     assert "mount /srv/www: yes, 18.40 s to 45.60 s" not in tooltips
     assert "mount /srv/www: yes, 16.00 s to 45.60 s" in tooltips  # the power cut ended it without an agent report
     assert "mount /srv/www: yes, 50.20 s to 80.00 s" in tooltips

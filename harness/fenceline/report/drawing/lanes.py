@@ -144,8 +144,8 @@ def power_spans(history: History, node: str) -> list[Span]:
     spans = []
     for held in history.held(POWER, node):
         state, event = str(held.value), held.start.event
-        why = f" ({event.why})" if isinstance(event, PoweredOff) and event.why else ""
-        spans += _shown(history, held.span, state, "" if state == ON else state + why)
+        label = event.description if isinstance(event, PoweredOff) else state
+        spans += _shown(history, held.span, state, "" if state == ON else label)
     return spans
 
 
