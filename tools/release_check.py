@@ -244,7 +244,7 @@ def page(checks: list[Check], results: list[Result], explanations: dict[str, str
 
 def write_pages(checks: list[Check]) -> bool:
     """Write the tables, and return whether all checks have run, and passed or are explained."""
-    results, explanations = load_results(), yaml.safe_load(EXPLANATIONS.read_text())
+    results, explanations = load_results(), yaml.safe_load(EXPLANATIONS.read_text()) or {}
     latest = _latest(results)
     (PAGES / "release-check.md").write_text(page(checks, results, explanations))
     features = [latest.get((check.part, check.name)) for check in checks if check.part == "features"]
