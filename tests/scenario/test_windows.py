@@ -188,6 +188,17 @@ def test_an_awaited_recovery_restarts_deadlines_but_hides_no_fencing(context):
         scenario.step("Then the standby is fenced within 5 seconds")
 
 
+def test_a_step_about_one_node_hides_nothing_from_a_step_about_another(context):
+    scenario = Scenario(context, lambda: None)
+    run(context, "fault 1")
+    context.cluster.machines["rs-01"].reset("fence")
+    scenario.step("Then the standby is not fenced")
+    run(context, "heal 1")
+    for step in ("Then the active node is not fenced", "Then nobody is fenced"):
+        with pytest.raises(CheckFailed, match="rs-01 was fenced"):
+            scenario.step(step)
+
+
 def test_the_report_marks_only_the_step_that_the_closed_log_fails(context):
     scenario = Scenario(context, lambda: None)
     run(context, "fault 1")

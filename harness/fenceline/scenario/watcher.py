@@ -60,8 +60,9 @@ class Watcher:
         self._predicate, self._look = PREDICATES[predicate], look
         self._has_deadline = self._predicate.mode is Mode.EVENTUALLY and seconds is not None
         service = arguments.get("service", "")
-        # All samples have the same predicate.
-        self._subject = arguments.get("what", f"{predicate}: {service}")
+        # All samples have the same predicate. That one node was spared says nothing about another.
+        about = service if self._predicate.mode is Mode.EVENTUALLY else sorted(arguments.items())
+        self._subject = arguments.get("what", f"{predicate}: {about}")
         # That a service has not reacted says nothing about the cluster's other reactions, such as a fencing.
         phases = [service or context.service, f"{service} undisturbed"]
         phase = service if self._predicate.mode is Mode.EVENTUALLY else phases[1]
