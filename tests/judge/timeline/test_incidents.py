@@ -209,13 +209,21 @@ def test_the_reason_counts_the_outages(down, text):
     assert text in workload(during(*down)).fault(5, "a fault", A, impact=HARM).check("failover budget").reason
 
 
-@pytest.mark.parametrize(("has_failback", "expected"), [(True, [7]), (False, [3, 4])])
-def test_a_command_does_not_separate_a_failback_from_its_failover(has_failback, expected):
+@pytest.mark.parametrize(
+    ("has_failback", "second", "impact", "expected"),
+    [
+        (True, "command", HARM, [7]),
+        (False, "command", HARM, [3, 4]),
+        (True, "a harmless fault", Impact(fencing_slower=frozenset({(B, 0.2)})), [7]),
+        (True, "a fault of the new owner", Impact(victims=frozenset({B})), [3, 4]),
+    ],
+)
+def test_only_harm_separates_a_failback_from_its_failover(has_failback, second, impact, expected):
     changes = {"services": {"web": {"domain": {"failback": has_failback}}}}
     log = Log(load_with_overrides("web-iscsi", (), changes, "the test")).baseline().ready(0.5)
     for t in (step / 100 for step in range(3000)):
         is_up = not during((5, 8), (15, 19))(t)
         log.request(t, 0.002, is_up, (B if 8 <= t < 15 else A) if is_up else None)
-    log.fault(5, "a fault", A, impact=HARM, healed=10).fault(12, "command", id=2, impact=HARM, healed=12.1).end(30)
+    log.fault(5, "a fault", A, impact=HARM, healed=10).fault(12, second, id=2, impact=impact, healed=12.1).end(30)
     handed_over(handed_over(log, 5.05, A, B), 15.05, B, A)
     assert [round(incident.seconds) for incident in incidents_in(log)] == expected

@@ -66,16 +66,19 @@ def incidents_of(history: History, service: str, outages: list[Outage]) -> list[
 
 
 def _precedes_failback(history: History, record: FaultRecord, outages: list[Outage]) -> bool:
-    """Return whether ``record`` is a command, and the next outage a failback, which belongs to the earlier incident.
+    """Return whether the outage after ``record`` is a failback that it did not force. That joins the earlier incident.
 
-    Otherwise a command that only looks at the cluster would give the failback a budget of its own.
+    Otherwise a harmless fault, or a command that only looks, would give the failback a budget of its own.
     """
     outage = first(each for each in outages if history.span_of(each).end_ns > record.span.start_ns)
-    if record.begin.fault != COMMAND or outage is None or outage is outages[0]:
+    if outage is None or outage is outages[0] or not history.topology.services[outage.service].domain.failback:
         return False
-    preferred = history.topology.preferred_nodes(outage.service)
-    is_return = any(pair == (outage.owner_after, outage.owner_before) for pair in combinations(preferred, 2))
-    return is_return and history.topology.services[outage.service].domain.failback
+    service, owner, impact = outage.service, outage.owner_before, record.impact
+    is_return = (outage.owner_after, owner) in list(combinations(history.topology.preferred_nodes(service), 2))
+    hits_owner = owner in impact.lost | impact.left | impact.ineligible | impact.victims
+    hits_service = service in impact.disturbed | impact.stopped or (service, owner) in impact.ineligible_for
+    may_force = hits_owner or hits_service or bool(impact.dead_links or impact.lossy_links or impact.lost_paths)
+    return is_return and (record.begin.fault == COMMAND or not may_force)
 
 
 def _finished_ns(history: History, record: FaultRecord, outages: list[Outage]) -> int:
