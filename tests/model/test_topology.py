@@ -933,7 +933,7 @@ def test_every_field_round_trips():
                 "port": 8080,
                 "agent": "systemd:nginx",
             },
-            boot_deadline=1234567,
+            boot_deadline="1234567s",
         ),
         "x",
     )

@@ -63,6 +63,10 @@ def test_a_valid_feature(check):
         "Wehn I power off rs-01",
         "When: I power off the standby",
         "I power off the active node",
+        "When\tthe power of the standby is cut",
+        "when the power of <n> is cut",
+        "when rs-01 fails.",
+        "- When I power off rs-01",
         "given the fencing device of rs-01 does not answer",
     ],
 )
@@ -88,8 +92,15 @@ def test_an_unknown_node_is_named(tmp_path):
     assert problem.endswith("there is no node rs-03; the nodes are rs-01, rs-02, san-01")
 
 
+def test_an_examples_table_loses_nothing(check):
+    outline = (
+        f"Scenario Outline: S\n{UP}\nWhen <n> seconds pass\nExamples:\nthen nobody is fenced\n| n | n |\n| 1 | 2 |\n"
+    )
+    assert [problem[:14] for problem in check(f"Feature: F\n{outline}")] == ["6: this step w", "5: two columns"]
+
+
 def test_prose_may_describe_a_scenario(check):
-    prose = "The service fails over.\nwhen two nodes disagree, one must win\n"
+    prose = "The active node crashes.\nOne node must win\nwhen two disagree (see version 2.1).\n"
     assert not check(f"Feature: F\n{prose}Scenario: S\n{prose}{UP}\nThen nobody is fenced\n")
 
 

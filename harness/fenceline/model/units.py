@@ -84,10 +84,7 @@ def _needs_unit(unit: str, per_second: int, smallest: int) -> BeforeValidator:
         is_integer = isinstance(value, int | str) and re.fullmatch(r"\s*[0-9]{1,15}\s*", str(value))
         if is_integer and (number := int(str(value))) >= smallest:
             copied = f"{number}ms" if per_second == 1000 else format_duration(number / per_second)
-            raise ValueError(
-                f"give a unit: {copied} if {number} is in {unit}, as in the software's own configuration, "
-                f"or else {number}s"
-            )
+            raise ValueError(f"give a unit: {copied} if {number} is in {unit}, or else {number}s")
         return value
 
     return BeforeValidator(check)
@@ -96,6 +93,7 @@ def _needs_unit(unit: str, per_second: int, smallest: int) -> BeforeValidator:
 Duration = Annotated[
     float,
     BeforeValidator(parse_duration, json_schema_input_type=str | float),
+    _needs_unit("milliseconds", 1000, smallest=5000),  # a budget of 30000 would switch its check off
     PlainSerializer(format_duration, return_type=str),
 ]
 #: Durations that the software's own configuration counts in another unit. No such setting is below 10 ms.

@@ -13,7 +13,7 @@ from collections.abc import Iterator, Sequence
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
-from pytest_bdd.gherkin_parser import get_gherkin_document
+from pytest_bdd.gherkin_parser import Parser
 from pytest_bdd.parser import Feature
 from pytest_bdd.steps import step_function_context_registry
 
@@ -29,6 +29,8 @@ if TYPE_CHECKING:
     from fenceline.scenario.context import ScenarioContext
 
 _KEYWORDS = ("given", "when", "then", "and", "but")
+#: The end of a description. Its last sentence does not begin with a keyword in lower case, as a mistyped step may.
+_PROSE = re.compile(r"(?:^|[.!?:] )(?!(?:given|when|then|and|but)\b)(?:(?![.!?:] ).)*[.!?:][\"')]*$")
 
 
 def step_definitions() -> list[Any]:
@@ -79,14 +81,11 @@ def feature_problems(path: Path, feature: Any, project_folders: Sequence[Path]) 
 def title_problems(path: Path) -> Iterator[str]:
     """Yield a message for each scenario that would be hidden by another one whose title gives the same test name."""
     seen: dict[str, int] = {}
-    document = get_gherkin_document(str(path), "utf-8")
-    children = document.feature.children if document.feature else []
-    children = [inner for child in children for inner in (child.rule.children if child.rule else [child])]
-    for scenario_data in (child.scenario for child in children if child.scenario):
-        line = scenario_data.location.line
-        first = seen.setdefault(slug(scenario_data.name), line)
+    for scenario_data in (section for section in _sections(path) if "examples" in section):
+        line = scenario_data["location"]["line"]
+        first = seen.setdefault(slug(scenario_data["name"]), line)
         if first != line:
-            yield f"{path}:{line}: the scenario in line {first} has the same title: {scenario_data.name}"
+            yield f"{path}:{line}: the scenario in line {first} has the same title: {scenario_data['name']}"
 
 
 def tag_problems(path: Path, feature: Feature) -> Iterator[str]:
@@ -100,40 +99,50 @@ def tag_problems(path: Path, feature: Feature) -> Iterator[str]:
 
 
 def description_problems(path: Path, feature: Feature, project_folders: Sequence[Path] = ()) -> Iterator[str]:
-    """Yield a message for each step that Gherkin takes for a description, because its keyword or header is wrong."""
+    """Yield a message for each step that Gherkin takes for a description, because its keyword or header is wrong.
+
+    No list of mistakes is complete, so the text before a scenario's steps is accepted only if it ends like a sentence.
+    """
     definitions, lines = step_definitions(), path.read_text(encoding="utf-8").splitlines()
-    templates = list(feature.scenarios.values())
-    # Names in a step can only be read with a topology. That of the next scenario is the best guess.
-    for start, description in _descriptions(path):
-        steps = next((each.steps for each in templates if each.line_number >= start), [])
+    for section in _sections(path):
+        start = section["location"]["line"]
+        texts = list(filter(None, map(str.strip, section["description"].splitlines())))
+        # Names in a step can only be read with a topology. That of the next scenario is the best guess.
+        steps = next((each.steps for each in feature.scenarios.values() if each.line_number >= start), [])
         reader = reader_for(steps, definitions, project_folders)
-        for line in filter(None, map(str.strip, description.splitlines())):
-            if _is_meant_as_step(line, reader):
-                number = next(number for number, text in enumerate(lines[start:], start + 1) if text.strip() == line)
-                yield (
-                    f"{path}:{number}: this step would not run, because it is part of a description: {line}\n"
-                    '    begin it with Given, When, Then or And, below a line "Scenario: TITLE"; or make it a # comment'
-                )
-                break
+        suspects = [text for text in texts if _is_meant_as_step(text, reader)]
+        if texts and "children" not in section and not _PROSE.search(" ".join(texts)):
+            suspects.append(texts[-1])
+        for suspect in suspects[:1]:
+            number = next(number for number, text in enumerate(lines[start:], start + 1) if text.strip() == suspect)
+            yield (
+                f"{path}:{number}: this step would not run, because it is part of a description: {suspect}\n"
+                '    begin it with Given, When, Then or And and a space, below a line "Scenario: TITLE". '
+                "If it is no step, end it with a full stop, or make it a # comment"
+            )
 
 
-def _descriptions(path: Path) -> Iterator[tuple[int, str]]:
-    """Yield (line of the header, description) for the feature and each of its rules, backgrounds and scenarios."""
-    sections: list[Any] = [get_gherkin_document(str(path), "utf-8").feature]
+def _sections(path: Path) -> Iterator[Any]:
+    """Yield Gherkin's dictionaries for the feature in ``path``, and its rules, backgrounds, scenarios and Examples.
+
+    pytest-bdd's own objects lack the description of an Examples table.
+    """
+    document: Any = Parser().parse(path.read_text(encoding="utf-8"))
+    sections = [document["feature"]] if "feature" in document else []
     while sections:
-        section = sections.pop(0)
-        sections += [child.rule or child.background or child.scenario for child in getattr(section, "children", ())]
-        if section and section.description:
-            yield section.location.line, section.description
+        yield (section := sections.pop(0))
+        sections += [inner for child in section.get("children", ()) for inner in child.values()]
+        sections += section.get("examples", ())
 
 
 def _is_meant_as_step(line: str, reader: StepReader) -> bool:
+    """Return whether ``line`` is a known step after something like a keyword."""
     keyword, _, text = line.partition(" ")
     word = keyword.lower().rstrip(":")
-    is_keyword = word != "the" and bool(difflib.get_close_matches(word, _KEYWORDS, cutoff=0.7))
+    if word == "the" or not difflib.get_close_matches(word, _KEYWORDS, cutoff=0.7):
+        return False
     with contextlib.suppress(TopologyError):  # it is reported for its scenario
-        # Prose often reads like an assertion, so only an action counts without any keyword.
-        return reader.knows("when", line) or (is_keyword and any(reader.knows(kind, text) for kind in _KEYWORDS[:3]))
+        return any(reader.knows(kind, text) for kind in _KEYWORDS[:3])
     return False
 
 
@@ -168,7 +177,11 @@ def step_problems(path: Path, feature: Feature, project_folders: Sequence[Path] 
     for template in feature.scenarios.values():
         if not template.steps:
             yield f"{path}:{template.line_number}: no steps, so nothing that could fail: {template.name}"
-        problems: list[str] = []
+        problems = [
+            f"{path}:{table.line_number}: two columns have the same name, and one would be ignored: rename it"
+            for table in template.examples
+            if len(set(table.example_params)) < len(table.example_params)
+        ]
         for row in [row for table in template.examples for row in table.as_contexts()] or [{}]:
             steps = template.render(row).steps
             reader = reader_for(steps, definitions, project_folders)

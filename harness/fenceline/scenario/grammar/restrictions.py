@@ -26,6 +26,7 @@ _REQUIRED_TERMS = (
     (rf"\b(?:both|two|several|multiple) (?:cluster )?{_NODES}\b.*{_NOT}", "", "this may mean neither or not both"),
     (rf"\bonly\b.*{_NOT}", "", "the listed step says nothing about the other nodes"),
     (r"\bby (?:the |an )?administrator\b", "", "the listed step does not check who did it"),
+    (r"\bno\w*\b.*\bfenc\w* before\b.*\bt(?:ake|aken|ook) ?over", "", "the listed step has the other order"),
     (r"sync(?:hroni[sz])?ing\b", "", "the listed step requires that the synchronization has finished"),
 )
 #: {words that no step accounts for: why the nearest step is not the same}

@@ -206,7 +206,7 @@ IDIOMS = {
     "vip takeover NODE, vip takeover by NODE, NODE become the active node",
     "NAME failover within TIME": "failover within TIME",
     "NAME run NODE": "NAME NODE, NAME active NODE, NAME up and run NODE, NAME start NODE, NODE is the active node",
-    "NAME stay NODE": "NAME stay run NODE, vip stay NODE, NAME vip stay NODE, NAME stay active NODE",
+    "NAME stay NODE": "NAME stay run NODE, NAME stay active NODE",
     "NAME restart place": "NAME restart",
     "NAME answer": "NAME up, NAME back, NAME online, NAME healthy, NAME restore, NAME become answer, vip answer, "
     "NAME client can reach, NAME answer to client, NAME up and run, NAME back answer, "
@@ -258,6 +258,7 @@ IDIOMS = {
 HINTS = {
     "": "now, currently, already, yet, immediately, completely, total, expect, once",
     "stay": "still",
+    "NAME stay NODE": "vip stay NODE, NAME vip stay NODE",
     "mount exactly one node": "mount exactly once, mount only once",
     "downtime": "recovery time",
     "NODE rejoin": "NODE online, NODE still online",
