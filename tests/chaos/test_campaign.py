@@ -247,7 +247,7 @@ def test_a_finding_whose_run_folder_is_gone_has_no_link(tmp_path):
 def test_the_page_counts_the_faults_that_were_never_hit(tmp_path):
     _, page = run_and_summarize(tmp_path, "night-1", {})
     count = len(load_profile("everything").weights())
-    assert f"never hit, of {count} faults that can be generated: {count - 1}\n" in page
+    assert f"never hit, of {count} faults that can be generated: {count}\n" in page  # these episodes inject nothing
 
 
 def test_the_page_is_self_contained(tmp_path):

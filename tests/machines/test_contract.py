@@ -83,7 +83,7 @@ device, header = connected(console.split("=")[1][:-2]), struct.Struct("<III")
 def tell(request, payload=b"", fds=()):
     socket.send_fds(device, [header.pack(request, 9, len(payload)) + payload], fds)
     return device.recv(4096)[header.size:]
-memfd = os.memfd_create("guest")
+memfd = os.memfd_create("guest", os.MFD_ALLOW_SEALING)
 os.ftruncate(memfd, 1 << 16)
 memory = mmap.mmap(memfd, 1 << 16)
 tell(2, tell(1))

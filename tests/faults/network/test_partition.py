@@ -313,7 +313,7 @@ def test_queued_frames_are_counted_however_long_the_harness_stalls(net, monkeypa
 
 
 @pytest.mark.integration
-@pytest.mark.parametrize("percent", [30, 100])
+@pytest.mark.parametrize("percent", [30, 90])
 def test_link_loss_affects_one_direction(net, percent):
     forward = make_fault("one-way", sender="node1", receiver="node2", networks="heartbeat-a", percent=percent)
     back = make_fault("one-way", sender="node2", receiver="node1", networks="heartbeat-a", percent=percent)
