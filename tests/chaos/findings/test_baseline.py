@@ -148,7 +148,7 @@ CAMPAIGNS = {
         "not tested on a, b: split. No fencing.",
     ),
     "undecided": ("", [PASSED, Outcome(Verdict.INVALID, ""), Outcome(Verdict.UNKNOWN, "")], {}, 0, "1 UNKNOWN"),
-    "too few": ("", [PASSED, Outcome(Verdict.INVALID, "")], {"required_episodes": 2}, 3, "requires at least 2"),
+    "too few": ("", [PASSED, Outcome(Verdict.INVALID, "")], {"required_episodes": 2}, 3, "`min_decided` is 2"),
     "broken": (ENTRY, [PASSED, failed(MOUNT), Outcome(Verdict.BROKEN, "x")], {}, 3, "(BROKEN) in these episodes: 2"),
     "accepted but broken": (ENTRY, [failed(MOUNT, harness_error="x")], {}, 3, "(BROKEN) in these episodes: 0"),
     "new and broken": ("", [failed(MOUNT), Outcome(Verdict.BROKEN, "x")], {}, 1, "(BROKEN) in these episodes: 1"),
