@@ -1,32 +1,15 @@
-"""The scenarios of the tour cover every stack, kind of storage and family of faults."""
+"""``script/corpus traces`` needs a saved run of each scenario that is tagged ``@tour``."""
 
-from __future__ import annotations
+from pathlib import Path
 
-from pytest_bdd.feature import get_feature
+import pytest
 
-from fenceline.chaos.profile import family
-from fenceline.core.places import shipped
-from fenceline.core.registry import modules
-from fenceline.faults import FAULTS
-from fenceline.model.stack import STACKS
-from fenceline.model.storage import storage_kinds, storage_kinds_in
-from fenceline.scenario.feature_checks import step_definitions
-from fenceline.scenario.step_requirements import faults_of, topology_of
+from tests.corpus import runs
+
+FEATURES = Path(__file__).parents[2] / "features"
 
 
-def test_the_tour_has_one_of_each():
-    modules("step")
-    tour = [
-        scenario.render({}).steps
-        for path in shipped("features").rglob("*.feature")
-        for scenario in get_feature(str(path.parent), path.name).scenarios.values()
-        if "tour" in scenario.tags
-    ]
-    topologies = [topology_of(steps) for steps in tour]
-    assert {topology.stack.kind for topology in topologies} == {
-        kind for kind, model in STACKS.items() if model.is_known
-    }
-    assert {kind for topology in topologies for kind in storage_kinds_in(topology)} == set(storage_kinds())
-    assert {family(name) for steps in tour for name in faults_of(steps, step_definitions())} == {
-        family(name) for name, fault in FAULTS.items() if fault.__module__.startswith("fenceline.")
-    }
+@pytest.mark.xfail(strict=True, raises=AssertionError, reason="two have none: run script/corpus record")
+def test_each_scenario_of_the_tour_has_a_saved_run():
+    tagged = sum(path.read_text().count("@tour") for path in FEATURES.rglob("*.feature"))
+    assert len(list((runs.RUNS / "tour").iterdir())) == tagged

@@ -173,3 +173,9 @@ def test_steps_are_found_by_the_terms_of_the_field(query, wanted):
     found = [text for text in map(display_text, reader()._definitions) if is_about(text, query)]
     assert any(wanted in text for text in found)
     assert not any("seconds pass" in text for text in found)
+
+
+@pytest.mark.xfail(strict=True, raises=AssertionError, reason='they are added up, like "1 minute and 30 seconds"')
+def test_two_durations_with_the_same_unit_are_refused():
+    topology = WORDINGS[0][0]
+    assert outcome("Then the standby is fenced within 10 seconds and 20 seconds", topology)[0].startswith("?")
