@@ -43,7 +43,7 @@ def test_a_gate(times_s, unmeasured, is_met, text):
         ("@p50(2.5s) @repeat(3)", ("-n", "2"), 1, "FAIL: percentile gate: p50 of 3 runs is 3.00 s"),
         ("", ("--fenceline-gate=p50=1s",), 1, "1 failed, 2 passed"),
         ("@p50(2.5s) @verdict-FAIL", (), 1, "FAIL: percentile gate: p50 of 2 runs is 3.00 s"),
-        ("@p50(4s) @verdict-FAIL @forever", ("-n", "2"), 1, "FAIL    ≥ 3.00 s"),
+        ("@p50(4s) @verdict-FAIL @forever", ("-n", "2"), 1, "FAIL (single mount)  ≥ 3.00 s"),
         ("@p99.9(1s)", (), 2, "@p99.9(1s) is no valid gate"),
         ("", ("--fenceline-gate=fast",), 4, "'fast' is no gate"),
     ],
