@@ -69,3 +69,11 @@ ledger-iscsi 0: >-
 mysql-drbd-heartbeat 0: >-
   true finding: a stale replica booted alone and was promoted, because this cluster has no resource fencing. The nightly
   baseline accepts this cause.
+web-bond 4: >-
+  true finding: the nginx agent left the workers of a hung nginx running, and reported success. The nightly baseline accepts
+  this cause.
+web-iscsi-qdevice 0: >-
+  true finding: the node was shut down while Pacemaker started. SIGTERM was sent to the controller as it was forked, and had no effect. So the
+  node joined the cluster and never finished its shutdown, while its iSCSI session was already closed.
+a cloud image: >-
+  harness error: the host lacked the packages that the script for the image names. The check was run again on the same commit.
