@@ -75,5 +75,8 @@ web-bond 4: >-
 web-iscsi-qdevice 0: >-
   true finding: the node was shut down while Pacemaker started. SIGTERM was sent to the controller as it was forked, and had no effect. So the
   node joined the cluster and never finished its shutdown, while its iSCSI session was already closed.
-a cloud image: >-
-  harness error: the host lacked the packages that the script for the image names. The check was run again on the same commit.
+nightly failures that our own configuration caused: >-
+  scenario error: the tests' schedules emptied the topology's stack, so 14 of 16 were refused before they ran.
+tune on keepalived: >-
+  harness error: we started it at idle priority on a busy host, where its run in real time stalled for seconds. `tune` said that
+  it was inconclusive. It was run again on the same commit.
