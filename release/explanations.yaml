@@ -80,3 +80,6 @@ nightly failures that our own configuration caused: >-
 tune on keepalived: >-
   harness error: we started it at idle priority on a busy host, where its run in real time stalled for seconds. `tune` said that
   it was inconclusive. It was run again on the same commit.
+provisioning by script, sweep and --keep-on-failure: >-
+  false alarm: a keepalived that a fault started for a second took its address back, and the judge knew no cause. Two more of
+  the 18 tests failed by harness errors: `provision` without real root, and a kernel patch that Linux 7.3.11 refused.
