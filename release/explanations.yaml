@@ -83,3 +83,6 @@ tune on keepalived: >-
 provisioning by script, sweep and --keep-on-failure: >-
   false alarm: a keepalived that a fault started for a second took its address back, and the judge knew no cause. Two more of
   the 18 tests failed by harness errors: `provision` without real root, and a kernel patch that Linux 7.3.11 refused.
+declared services and real scripts: >-
+  harness error: one of 11 tests failed. We ran it at low priority on a busy host, and the script that sets up SBD's watchdog lost
+  its machine in real time.
