@@ -228,13 +228,22 @@ class Sandbox:
         in_memory = ["--perms", "1777", "--size", str(self.memory_bytes), "--tmpfs"]
         mounts = [(path, in_memory) for path in (Path("/tmp"), Path("/dev/shm"), *self.scratch)]
         mounts += [(path, ["--dev-bind", str(path)]) for path in (*_DEVICES, *self.devices)]
-        mounts += [(path, ["--ro-bind", str(path)]) for path in (*self.readable, *self.cached)]
+        mounts += [(path, ["--ro-bind", str(path)]) for path in map(self._mount_point, (*self.readable, *self.cached))]
         mounts += [(path, ["--bind", str(path)]) for path in self.writable]
         for path, mount_options in sorted(mounts, key=lambda mount: mount[0].parts):
             # bubblewrap would create the parent folders for root alone
             arguments += ["--dir", str(path.parent), *mount_options, str(path)]
         self._grant_access()
         return [*arguments, "--remount-ro", "/", "--remount-ro", "/dev"]
+
+    def _mount_point(self, path: Path) -> Path:
+        """Return ``path``, or its target if it is a link that the sandbox has already: bubblewrap cannot cover it.
+
+        Debian 13's archive keyring in /usr/share is such a link.
+        """
+        system = [Path("/", name) for name in (*_PROGRAM_FOLDERS, *_HOST_SETTINGS) if self.system == Path("/")]
+        is_visible = not {*system, *self.readable, *self.cached}.isdisjoint(path.parents)
+        return path.resolve() if is_visible and path.is_symlink() else path
 
     def _grant_access(self) -> None:
         if self.acts_as_root or _can_change_user():

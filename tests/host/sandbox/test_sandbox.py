@@ -47,6 +47,16 @@ def test_the_host_is_out_of_reach_for_an_ordinary_user(markers):
     assert "CapEff:\t0000000000000000" in done.stdout
 
 
+def test_a_link_inside_a_readable_folder_can_be_granted(tmp_path):
+    """bubblewrap refuses to mount over a link, since the version in Debian 13."""
+    folder, target = tmp_path / "keyrings", tmp_path / "keyring.pgp"
+    folder.mkdir(0o755)
+    target.write_text("key")
+    (link := folder / "keyring.gpg").symlink_to("../keyring.pgp")
+    assert str(link) not in Sandbox(readable=(folder, link)).command_prefix()
+    assert bash(f"cat {link}", readable=(folder, link)) == "key"
+
+
 def test_the_attack_succeeds_without_the_sandbox(markers, monkeypatch):
     monkeypatch.setenv(NO_SANDBOX.variable, "1")
     output = bash(markers.attack())

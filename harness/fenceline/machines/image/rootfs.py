@@ -439,7 +439,7 @@ class _BuildProgress:
         if match := _STAGE.match(text):
             self._stage = next(group for group in match.groups() if group)
             self._progress(f"{self._elapsed()} {self._stage}")
-        elif re.match(r"E:|W: Failed|mkfs|sh:|cp:|.*[Nn]o space left", text) or "error:" in text:
+        elif re.match(r"E:|W: Failed|mkfs|sh:|cp:|bwrap:|.*[Nn]o space left", text) or "error:" in text:
             self.first_error = self.first_error or text.strip()
 
     def tick(self) -> None:
