@@ -202,7 +202,8 @@ class _Draft:
         cluster, topology, fabric = self._cluster, self._cluster.topology, cast("Fabric", self._cluster.fabric)
         own = [node for node in topology.provisioned_nodes if not topology.has_cloud_image(node)]
         releases = {topology.guest_of(node).release for node in own}
-        archives = {release: mirror_proxy.archives(release_sources(release)) for release in releases}
+        sources = executor.map(release_sources, releases)  # this asks the mirrors, and so needs the host's network
+        archives = dict(zip(releases, map(mirror_proxy.archives, sources), strict=True))
         mirrors = {name: uri for each, _ in archives.values() for name, uri in each.items()}
 
         def make_socket(kind: int) -> socket.socket:
