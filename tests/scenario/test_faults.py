@@ -29,3 +29,14 @@ def test_deadlines_include_the_time_that_a_healing_takes(context, monkeypatch, h
     monkeypatch.setattr(type(active.fault), "confirm_healed", lambda *_: context.clock.sleep(60) or {})
     heal(context.faults)
     assert context.clock.now_ns() - context.windows.last_action.start_ns == pytest.approx(60e9, abs=1e9)
+
+
+def test_machines_boot_together_when_all_faults_are_healed(context, monkeypatch):
+    nodes, running = ("rs-01", "rs-02"), []
+    for node in nodes:
+        active = context.faults.inject("power-off", node=node)
+    monkeypatch.setattr(
+        type(active.fault), "confirm_healed", lambda *_: running.extend(map(context.cluster.is_running, nodes)) or {}
+    )
+    context.faults.heal_all()
+    assert running == [True] * 4

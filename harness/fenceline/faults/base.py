@@ -378,7 +378,7 @@ class FaultControl:
                 return active.fault.confirm_healed(self._cluster)
             except FencelineError as error:
                 retries -= 1
-                if retries >= 0 and self._has_lost_a_machine(start_ns, error):
+                if retries >= 0 and self._has_lost_a_machine(active, start_ns, error):
                     continue
                 if isinstance(error, CommandIgnored) and len(self.active) == 1:
                     # The fault is gone and no other hinders the cluster, so this is for the recovery check.
@@ -406,7 +406,9 @@ class FaultControl:
                 heirs.append(heir)
         return heirs
 
-    def _has_lost_a_machine(self, since_ns: int, error: FencelineError) -> bool:
+    def _has_lost_a_machine(self, active: ActiveFault, since_ns: int, error: FencelineError) -> bool:
+        if self.state.machines_to_switch_on([active]):  # a power cut before the kernel has started leaves no event
+            return True
         within = 0.0 if isinstance(error, FaultError) else _POWER_OFF_DELAY_S
         try:
             self._cluster.log.wait_for(is_event(PoweredOff), within, "a machine to lose power", since_ns)

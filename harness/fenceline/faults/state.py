@@ -186,6 +186,13 @@ class FaultState:
         others = fault.restores(topology) if hasattr(fault, "restores") else ()
         return {*claimed, *others, *map(PowerOf, healed_inside(fault, topology))}
 
+    def machines_to_switch_on(self, faults: Sequence[ActiveFault]) -> list[PowerOf]:
+        """Return the machines that are off, that healing ``faults`` switches on, and whose boot ends no other fault."""
+        machines = {part for active in faults for part in self.parts_of(active) if isinstance(part, PowerOf)}
+        return [
+            part for part in sorted(machines, key=str) if self._is_off(part.node) and not self._boot_refusal(part.node)
+        ]
+
     def restore(self, parts: Iterable[Part]) -> dict[Part, ActiveFault]:
         """Make ``parts`` healthy as far as the wanted state allows, and return the others with the faults that inherit
         them.

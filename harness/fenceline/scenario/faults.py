@@ -114,13 +114,17 @@ class ScenarioFaults:
                 cluster.faults.heal(active)
 
     def heal_all(self) -> None:
-        """Heal every fault.
+        """Heal every fault, the newest first. Machines that are off boot together.
 
         Raises:
             ClusterError: If a fault could not be healed.
         """
-        with self._healing(self._context.cluster.faults.active):
-            problems = self._context.cluster.faults.heal_all()
+        faults = self._context.cluster.faults
+        with self._healing(faults.active):
+            # A deadline runs from now, and the healing of each fault waits for the boot of its machine.
+            if len(machines := faults.state.machines_to_switch_on(faults.active)) > 1:
+                faults.state.release(machines)
+            problems = faults.heal_all()
         if problems:
             raise ClusterError("could not be healed: " + "; ".join(problems))
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 from fenceline.core.clock import Task
-from fenceline.core.errors import CommandFailed, MachineError, Timeout
+from fenceline.core.errors import CommandFailed, FaultError, MachineError, Timeout
 from fenceline.faults import make_fault
 from fenceline.machines.protocol import Power
 from fenceline.model.load import load_topology
@@ -149,3 +149,24 @@ def test_a_node_that_dies_during_the_undo_command_is_switched_on(cluster, monkey
     cluster.sessions["rs-01"].answer = lose_connection
     cluster.faults.heal(active)
     assert cluster.machines["rs-01"].calls == ["power_off fence", "start"]
+
+
+def test_a_node_that_is_switched_off_in_its_firmware_is_switched_on_again(cluster, monkeypatch):
+    active, machine = cluster.faults.inject(make_fault("power-off", node="rs-01")), cluster.machines["rs-01"]
+
+    def lose_power_once(*_):
+        if machine.calls.count("start") == 1:
+            machine.state = Power.OFF  # without a kernel, the drivers log no event
+            raise FaultError("no tick")
+        return {}
+
+    monkeypatch.setattr(type(active.fault), "confirm_healed", lose_power_once)
+    cluster.faults.heal(active)
+    assert machine.power() is Power.ON and not cluster.faults.active
+
+
+def test_a_cable_of_a_node_that_is_fenced_meanwhile_is_not_said_to_answer(cluster, monkeypatch):
+    active = cluster.faults.inject(make_fault("network-cut", node="rs-01", networks=("heartbeat",)))
+    monkeypatch.setattr(cluster.fabric, "answers_arp", lambda *_: not cluster.machines["rs-01"].power_off("fence"))
+    cluster.faults.heal(active)
+    assert cluster.log.events()[-1].evidence["arp"] == "rs-01 does not run"

@@ -82,13 +82,15 @@ class FabricCables:
         down = [network for network in networks if not cluster.hardware(self.node).link(network).is_up()]
         if down:
             raise FaultError(f"the cables of {self.node} in {', '.join(down)} are still unplugged")
+        silent = [  # the node may be booting after it was fenced, and may be fenced during the wait
+            network
+            for network in networks
+            if cluster.is_running(self.node)
+            and not cluster.fabric.answers_arp(self.node, network, cluster.boot_deadline)
+        ]
         if not cluster.is_running(self.node):
             return {"links": "up", "arp": f"{self.node} does not run"}
-        # The node may be booting after it was fenced.
-        silent = [
-            network for network in networks if not cluster.fabric.answers_arp(self.node, network, cluster.boot_deadline)
-        ]
-        if silent and cluster.is_running(self.node):
+        if silent:
             raise FaultError(f"{self.node} does not answer ARP on {', '.join(silent)}")
         still_claimed = [network for network in self.networks if network not in networks]
         # "left_out": the networks that stay down for another fault.
