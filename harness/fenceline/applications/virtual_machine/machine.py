@@ -32,7 +32,8 @@ listen_tcp = 1
 auth_tcp = "none"
 auth_unix_rw = "none"
 """
-#: libvirt runs this hook before it starts a machine. The first node to get here creates the image atomically.
+#: libvirt runs this hook before it starts a machine. The first node to get here creates the image atomically. Without
+#: the sync, a power cut would lose the link, and the next node would start from an empty image.
 _HOOK = f"""\
 #!/bin/sh
 [ "$2" = prepare ] && [ -e {_CONFIG_DIR}/$1.image ] || exit 0
@@ -41,7 +42,7 @@ read -r image <{_CONFIG_DIR}/$1.image
 new=$image.$(hostname)
 {{ base64 -d {_CONFIG_DIR}/program && dd if=/dev/zero bs=1M count={_IMAGE_SECTORS // 2048} conv=fsync; }} >$new 2>/dev/null &&
     truncate -s {_IMAGE_SECTORS * 512} $new && dd if={_CONFIG_DIR}/$1.settings of=$new bs=512 seek={_SETTINGS_SECTOR} conv=notrunc,fsync &&
-    {{ ln $new $image || [ -e $image ]; }}
+    {{ ln $new $image || [ -e $image ]; }} && sync -f $image
 done=$?
 rm -f $new
 exit $done
