@@ -139,6 +139,20 @@ def test_a_repaired_device_is_retried_unless_the_cluster_has_given_up(repaired_a
     assert log.end(300).check(NAME).verdict is verdict
 
 
+@pytest.mark.parametrize(
+    ("repaired_at", "attempts", "result", "verdict"),
+    [(20, 10, "Error", PASS), (20, 5, "Error", FAIL), (20, 10, "OK", FAIL), (9, 10, "Error", FAIL)],
+)
+def test_attempts_that_never_reach_the_device_count_while_the_fault_lasts(repaired_at, attempts, result, verdict):
+    log = without_standby().fault(
+        3, "fence-device-password", id=2, healed=repaired_at, impact=Impact(unfenceable=frozenset({C}))
+    )
+    for t in range(attempts):
+        for survivor in (A, B):
+            log.add(7 + t, "log", survivor, "fencing.end", target=C, action="reboot", result=result)
+    assert log.end(300).check(NAME).verdict is verdict
+
+
 def test_no_fencing_is_required_while_it_is_disabled():
     log, cluster_topology = without_standby(), topology(3)
     log.fault(3, "config-change", id=2, impact=ConfigChange("stonith-enabled", "false").impact(cluster_topology))

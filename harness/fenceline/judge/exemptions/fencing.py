@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections import Counter
 from collections.abc import Iterator
 
 from fenceline.judge.exemptions.availability import CANNOT_FENCE, UNMANAGED
@@ -12,7 +13,7 @@ from fenceline.judge.timeline.fencings import cut_replies, fencing_events
 from fenceline.judge.timeline.history import History
 from fenceline.judge.timeline.impairment import impairments
 from fenceline.judge.timeline.interruption_causes import monitor_timeout_ns
-from fenceline.judge.timeline.intervals import Span
+from fenceline.judge.timeline.intervals import IntervalSet, Span
 from fenceline.judge.timeline.membership import Loss, cluster_fs_losses, stopped_since_ns, unknown_span
 from fenceline.judge.timeline.resources import all_resource_keys
 from fenceline.judge.timeline.views import was_member
@@ -46,7 +47,7 @@ FENCING_NOT_NEEDED = Exemption(
 FENCING_GIVEN_UP = Exemption(
     "fencing given up",
     "After `stonith-max-attempts` failures, Pacemaker does not try again until `cluster-recheck-interval` has passed.",
-    "A fault kept the node from being fenced for a minute, or its fence device refused ten times.",
+    "A fault kept the node from being fenced for a minute, or for ten attempts.",
 )
 
 
@@ -93,10 +94,20 @@ def fencing_waived(history: History, loss: Loss, until_ns: int) -> Iterator[Exem
         if applies:
             yield from FENCING_NOT_NEEDED.over(history, loss.span, detail, nodes=[node])
     failing = exempt_times(use for use in fencing_postponed(history, loss) if use.name == CANNOT_FENCE.name) & [span]
-    has_used_all_attempts = len(cut_replies(history, node, span, ok=False)) >= stack.max_fencing_attempts
-    if failing.seconds > stack.max_fencing_s or (failing and has_used_all_attempts):
+    if failing.seconds > stack.max_fencing_s or _failed_attempts(history, node, failing) >= stack.max_fencing_attempts:
         detail = f"fencing had failed for {failing.seconds:.1f} s"
         yield from FENCING_GIVEN_UP.over(history, loss.span, detail, nodes=[node])
+
+
+def _failed_attempts(history: History, node: str, during: IntervalSet) -> int:
+    """Return how often the fencing of ``node`` failed ``during`` these times.
+
+    A device that rejects the login receives no request. Then only the stack's log has the attempts, once for each node.
+    """
+    ends = (each for each in history.decisions if each.kind == "fencing.end" and each.target == node)
+    failures = [(end.node, end.t_ns) for end in ends if not end.has_succeeded]
+    failures += [(node, reply.t_ns) for reply in cut_replies(history, node, ok=False)]
+    return max(Counter(observer for observer, ns in failures if during.holds_at(ns)).values(), default=0)
 
 
 def _left_after_rejoining(history: History, loss: Loss) -> bool:
