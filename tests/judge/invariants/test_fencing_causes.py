@@ -322,6 +322,17 @@ def test_a_node_with_a_frozen_file_system_may_be_fenced(fenced, verdict):
     assert result.verdict is verdict, result.reason
 
 
+@pytest.mark.parametrize(
+    ("unclean", "fenced", "verdict"), [(46, 92, PASS), (None, 92, FAIL), (16, 92, FAIL), (46, 300, FAIL)]
+)
+def test_the_fencing_for_a_frozen_file_system_may_wait_until_the_peer_has_booted(unclean, fenced, verdict):
+    log = lost().fault(10.6, "power-off", B, impact=Impact(lost=frozenset({B}))).bmc(45, B).power(80, B, "on")
+    log.agent(81, B).quorum(84, B, True, A, B).quorum(84, A, True, A, B)
+    if unclean:
+        log.add(unclean, "guest", A, "unclean", target=A, why="farm-filesystem:0 failed there")
+    assert fence_and_rejoin(log, fenced, A).end(400).check(CAUSE).verdict is verdict
+
+
 def test_the_reason_names_the_node_fenced_without_a_cause():
     result = end_and_check(fence_and_rejoin(base().fault(10, "config-change", impact=HARMLESS), 24, B), CAUSE)
     for fragment in (B, "was fenced at 24.000 s", "config-change does not justify"):

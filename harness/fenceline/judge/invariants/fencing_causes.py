@@ -61,7 +61,8 @@ def fenced_only_for_cause(history: History) -> CheckResult:
         recovered = _recovered_remark(history, fencing)
         if recovered or not causes.is_legitimate_victim(fencing.node, fencing.requested_ns):
             reason = describe_fencing(history, fencing) + (recovered or no_cause(fencing.requested_ns))
-            frozen = frozen_file_system(history, fencing.node, fencing.requested_ns)
+            due_ns = fencing.requested_ns, *causes.unclean_alone(fencing.node, fencing.requested_ns)
+            frozen = (use for ns in due_ns for use in frozen_file_system(history, fencing.node, ns))
             tally.fail_unless_starved(
                 history,
                 fencing.span,

@@ -8,6 +8,7 @@ for that node until then.
 from __future__ import annotations
 
 from bisect import bisect_right
+from collections.abc import Iterator
 from dataclasses import dataclass
 from functools import cached_property, reduce
 from itertools import pairwise
@@ -165,7 +166,12 @@ class Causes:
             for cause in reversed(self.faults)
             if node in cause.impact.lost | cause.impact.victims or (is_unseen and node in cause.impact.left)
         )
-        due = [cause for cause in faults if self.applies_to(cause, node, ns) or self._waited_for_peer(cause, node, ns)]
+        due = [
+            cause
+            for cause in faults
+            if self.applies_to(cause, node, ns)
+            or any(since_ns in cause.span for since_ns in self.unclean_alone(node, ns))
+        ]
         return due or self._connection_blocking_faults(node, ns)
 
     def _is_stop_unknown(self, node: str, ns: int) -> bool:
@@ -217,19 +223,18 @@ class Causes:
                     return [blocking[member] for member in sorted(survivors)]
         return []
 
-    def _waited_for_peer(self, cause: Cause, node: str, ns: int) -> bool:
-        """Return whether ``node`` became unclean for ``cause`` with no peer up to fence it, and one has just returned.
+    def unclean_alone(self, node: str, ns: int) -> Iterator[int]:
+        """Yield when ``node`` became unclean with no peer up to fence it, if one has returned just before ``ns``.
 
         The cluster does not forget a failed stop.
         """
         peers = [other for other in self._history.topology.cluster_nodes if other != node]
-        for event in self._history.of(Unclean, during=cause.span & Span(end_ns=ns)):
+        for event in self._history.of(Unclean, during=Span(end_ns=ns)):
             if event.target != node or any(event.t_ns < span.start_ns < ns for span in self.downtime.get(node, ())):
                 continue
             returns_ns = [span.end_ns for peer in peers for span in self.downtime[peer] if span.holds_at(event.t_ns)]
             if peers and len(returns_ns) >= len(peers) and ns <= min(returns_ns) + self.reaction_ns:
-                return True
-        return False
+                yield event.t_ns
 
     def splits_against(self, node: str, ns: int) -> list[Split]:
         """Return the detected splits in which ``node`` may be on the losing side, latest first."""
