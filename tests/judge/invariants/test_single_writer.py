@@ -90,6 +90,18 @@ def test_a_write_without_a_mount():
     assert_violated(Log().baseline().ready(1).ticks(0.1, 25, A, B).write(15, B).end(25), "without having it mounted")
 
 
+def test_a_mount_that_fails_may_write_while_no_other_node_has_the_disk():
+    def attempt(resource: str = "web-filesystem", at: float = 15) -> Log:
+        log = Log().baseline().ready(1).ticks(0.1, 40, A, B)
+        return log.add(at, "guest", B, "start.begin", resource=resource).write(15.1, B)
+
+    assert_holds(attempt().mount(2, A, False).end(40))
+    assert_violated(attempt().end(40), f"while {A} had it mounted")
+    overtaken = attempt(at=14).add(14.5, "guest", A, "start.begin", resource="web-filesystem")
+    for log in (attempt("web-vip"), attempt(at=4), overtaken):
+        assert_violated(log.mount(2, A, False).end(40), "without having it mounted")
+
+
 def test_a_write_long_after_the_mount_was_gone():
     log = Log().baseline().ready(1).ticks(0.1, 25, A, B).mount(5, A, False).write(15, A).end(25)
     assert_violated(log, "without having it mounted")

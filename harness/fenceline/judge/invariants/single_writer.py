@@ -17,8 +17,9 @@ from fenceline.judge.registry import invariant
 from fenceline.judge.timeline.fencings import cut_replies
 from fenceline.judge.timeline.history import History, first
 from fenceline.judge.timeline.impairment import impact_at
-from fenceline.judge.timeline.intervals import Edge, Ended, Interval, Span, overlaps, to_ns
+from fenceline.judge.timeline.intervals import Edge, Ended, Interval, Key, Span, overlaps, to_ns
 from fenceline.judge.timeline.requests import WRITES, requests_of
+from fenceline.judge.timeline.resource_actions import resource_actions, resource_names
 from fenceline.judge.timeline.resources import exclusive_mounts
 from fenceline.judge.timeline.scsi_reservations import is_refused
 from fenceline.model.event import DiskWrite
@@ -75,7 +76,7 @@ def single_writer(history: History) -> CheckResult:
     for lun, events in writes.items():
         is_exclusive = mounts.get(lun) in exclusive_mounts(topology)
         if is_exclusive:
-            _Disk(history, tally, history.held(mounts[lun])).judge(events)
+            _Disk(history, tally, mounts[lun]).judge(events)
         how = "by one node at a time" if is_exclusive else "none of them by a node that was off or fenced"
         nodes = ", ".join(sorted({str(write.node) for write in events}))
         notes.append(f"{sum(write.count for write in events)} writes, {how} ({lun}: {nodes})")
@@ -139,11 +140,15 @@ def _judge_fenced(history: History, tally: Tally, write: DiskWrite) -> None:
 
 @dataclass
 class _Disk:
-    """Compares the writes to one disk with the ``mounts`` of its single-node file system."""
+    """Compares the writes to one disk with the mounts of its single-node file system, whose key is ``key``."""
 
     history: History
     tally: Tally
-    mounts: tuple[Interval, ...]
+    key: Key
+
+    @property
+    def mounts(self) -> tuple[Interval, ...]:
+        return self.history.held(self.key)
 
     def judge(self, writes: list[DiskWrite]) -> None:
         """Check each change of writer, and that each writer had the file system mounted."""
@@ -153,7 +158,9 @@ class _Disk:
                 self._judge_handover(last.get(write.node), other, write)
             last[write.node] = write
             self._judge_foreign_mount(write)
-        unmounted = [write for write in writes if write.node not in self._possible_users(write)]
+        unmounted = [
+            write for write in writes if write.node not in self._possible_users(write) and not self._is_mounting(write)
+        ]
         for write in unmounted:
             # If its agent was silent, the node may have had the mount. That matters only if another node did too.
             nearby = {other.node for other in unmounted if abs(other.t_ns - write.t_ns) <= MOUNTING_NS}
@@ -206,6 +213,14 @@ class _Disk:
             if held.possible.widened(MOUNTING_NS + delay_ns, UNMOUNTING_NS + delay_ns).touches(Edge.of(write).span)
             and not _ended_with_power(held, write)
         }
+
+    def _is_mounting(self, write: DiskWrite) -> bool:
+        """Return whether the node of ``write`` was the last to start the file system. A mount that fails writes too."""
+        topology, recently = self.history.topology, Edge.of(write).span.widened(MOUNTING_NS)
+        names = resource_names(topology, topology.services, self.key)
+        starts = [] if None in names else resource_actions(self.history, "start.begin", None, names, recently)
+        nodes = [start.node for start in starts if start.node == write.node or start.t_ns < write.t_ns]
+        return nodes[-1:] == [write.node]
 
     def _was_heard(self, node: str, ns: int) -> bool:
         """Return whether the guest agent of ``node`` reported both just before and just after ``ns``."""
