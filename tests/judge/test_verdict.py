@@ -248,6 +248,11 @@ def test_an_expected_violation_that_does_not_occur_fails(check):
     assert judgement.reason.startswith(f"{check}: a violation was expected and did not occur")
 
 
+def test_a_failed_step_is_reported_before_the_violation_that_it_prevented():
+    log = green().expect_break("single mount").add(21, "scenario", None, "step", text="x", status="failed", error="y")
+    assert judged(log).reason.startswith("steps: ") and verdicts(judged(log))["single mount"] is FAIL
+
+
 def test_an_expected_violation_that_occurs_passes():
     log = violated(green())
     for name in ("single mount", "fence before takeover"):

@@ -57,7 +57,8 @@ def judge_history(history: History) -> Judgement:
     pairs = zip(raw_results, results, strict=False)
     is_unsafe = any(_is_safety(result) and result.verdict is final.verdict is Verdict.FAIL for result, final in pairs)
     # The first result with the run's verdict gives the reason: lost data, then safety, then their consequences.
-    results.sort(key=lambda result: (not _is_data_loss(result), not _is_safety(result)))
+    # A missing violation comes last, because a failed step may have ended the scenario before it was due.
+    results.sort(key=lambda result: (_is_missing_violation(result), not _is_data_loss(result), not _is_safety(result)))
     try:
         incidents, figures = with_worse_endpoints(history, all_incidents(history)), run_figures(history)
     except Exception as error:  # noqa: BLE001 - a missing figure must not cost a proven violation
@@ -86,6 +87,10 @@ def _crashed(name: str, error: Exception) -> CheckResult:
 
 def _is_safety(result: CheckResult) -> bool:
     return result.check in INVARIANTS and INVARIANTS[result.check].safety
+
+
+def _is_missing_violation(result: CheckResult) -> bool:
+    return any(problem.kind == "not-violated" for problem in result.problems)
 
 
 def _is_data_loss(result: CheckResult) -> bool:
