@@ -175,7 +175,12 @@ def test_steps_are_found_by_the_terms_of_the_field(query, wanted):
     assert not any("seconds pass" in text for text in found)
 
 
-@pytest.mark.xfail(strict=True, raises=AssertionError, reason='they are added up, like "1 minute and 30 seconds"')
-def test_two_durations_with_the_same_unit_are_refused():
+@pytest.mark.parametrize(
+    "step", ["Then the standby is fenced within {}", "When the standby is paused for {}", "When {} pass"]
+)
+@pytest.mark.parametrize("durations", ["10 seconds and 20 seconds", "10s 20s", "30 seconds and 1 minute"])
+def test_only_a_smaller_unit_continues_a_duration(step, durations):
     topology = WORDINGS[0][0]
-    assert outcome("Then the standby is fenced within 10 seconds and 20 seconds", topology)[0].startswith("?")
+    assert outcome(step.format(durations), topology)[0].startswith("?")
+    assert outcome(step.format("1 minute and 30 seconds"), topology) == outcome(step.format("90 seconds"), topology)
+    assert not outcome(step.format("90 seconds"), topology)[0].startswith("?")

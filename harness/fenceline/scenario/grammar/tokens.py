@@ -23,13 +23,23 @@ _NUMERALS = {"a": 1, "an": 1, "half a": "0.5", "half an": "0.5", "fifteen": 15, 
 _NUMERALS |= {word: count for count, word in enumerate(re.findall(r"\w+", "one two three four five six seven"), 1)}
 _NUMERALS |= {"eight": 8, "nine": 9, "ten": 10, "forty": 40, "fifty": 50, "ninety": 90}
 _UNIT_S = {
-    "ms|msecs?|milliseconds?": "0.001",
-    "s|secs?|seconds?": "1",
-    "m|mins?|minutes?": "60",
     "h|hrs?|hours?": "3600",
+    "m|mins?|minutes?": "60",
+    "s|secs?|seconds?": "1",
+    "ms|msecs?|milliseconds?": "0.001",
 }
-_SPAN = rf"({_NUMBER}[ -]?|(?:{'|'.join(_NUMERALS)})[ -])({'|'.join(_UNIT_S)})(?![a-z/])"
-DURATION = rf"(?:{_SPAN})(?:(?: and | )?{_SPAN})*"
+#: {a pattern for a count with one unit: the seconds of that unit}
+_SPANS = {
+    rf"({_NUMBER}[ -]?|(?:{'|'.join(_NUMERALS)})[ -])(?:{units})(?![a-z/])": Decimal(seconds)
+    for units, seconds in _UNIT_S.items()
+}
+#: Only a smaller unit continues a duration. "10 seconds and 20 seconds" are two durations, and not their sum.
+DURATION = "(?:{})".format(
+    "|".join(
+        first + "".join(f"(?:(?: and | )?{smaller})?" for smaller in list(_SPANS)[count:])
+        for count, first in enumerate(_SPANS, 1)
+    )
+)
 _MACHINE = "(?:node|host|server|machine)"
 _LINK = "(?:network|link|connection|connectivity|cable|traffic|ring)s?"
 #: {a role: a pattern for its other names}
@@ -130,9 +140,9 @@ def stem(word: str) -> str:
 def seconds_of(duration: str) -> Decimal:
     """Return the seconds of a text that matches ``DURATION``."""
     seconds = Decimal(0)
-    for count, unit in re.findall(_SPAN, duration.lower()):
-        factor = next(factor for units, factor in _UNIT_S.items() if re.fullmatch(units, unit))
-        seconds += Decimal(str(_NUMERALS.get(count.strip(" -"), count.strip(" -")))) * Decimal(factor)
+    for span, unit_s in _SPANS.items():
+        for count in re.findall(span, duration.lower()):
+            seconds += Decimal(str(_NUMERALS.get(count.strip(" -"), count.strip(" -")))) * unit_s
     return seconds
 
 
