@@ -1,6 +1,8 @@
 # The runs in causes/. The cause and settings of each opening have all of `names`, and no sentence has any of `omits`.
 drbd-constraint:
   names: ["constraint stayed", "crm-unfence-peer.sh"]
+overloaded-node-wins-race:
+  names: ["gfs-01 resumed, and fenced gfs-02"]
 lossy-bmc:
   names: ["rejoined before its fencing was confirmed"]
 nfs-lease:

@@ -8,6 +8,7 @@ from itertools import pairwise
 from fenceline.core.clock import SECOND
 from fenceline.diagnosis.base import Cause, Wait, listed
 from fenceline.diagnosis.failure import REPORT_DELAY_NS, Failure, cited
+from fenceline.judge.timeline.fault_records import faults_during
 from fenceline.judge.timeline.fencings import fencing_events
 from fenceline.judge.timeline.history import first, first_ns
 from fenceline.judge.timeline.intervals import FOREVER, Span
@@ -197,14 +198,16 @@ class Fencings:
                 yield Wait(Span(one.t_ns, history.first_quorate_ns(other.t_ns + 1)), cause, is_obstacle=True)
 
     def race_after_pause(self, victim: str, before: Span) -> Iterator[Cause]:
-        """Yield that ``victim`` was about to fence a paused peer, which resumed and was quicker."""
+        """Yield that ``victim`` was about to fence a paused or overloaded peer, which resumed and was quicker."""
         history = self._failure.history
         for request in self._failure.decisions("fencing.begin", before):
             is_pending = request.node == victim and not fencing_events(
                 history, request.target, before & Span(request.t_ns)
             )
             since = Span(request.t_ns - _RACE_NS, before.end_ns)
-            if is_pending and request.target != victim and history.of(Resumed, request.target, since):
+            stalls = (each.impact for each in faults_during(history, since) if request.target in each.impact.victims)
+            has_resumed = history.of(Resumed, request.target, since) or any(each.unstable_membership for each in stalls)
+            if is_pending and request.target != victim and has_resumed:
                 text = f"{request.target} resumed, and fenced {victim} before it was fenced itself"
                 yield Cause("resumed-node-won-race", text, self.race_settings())
 
