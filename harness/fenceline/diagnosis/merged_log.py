@@ -21,6 +21,8 @@ from fenceline.model.event import (
     View,
     is_baseline,
 )
+from fenceline.model.stack import NO_QUORUM
+from fenceline.model.topology import Topology
 
 #: The source of the lines that describe events.
 HARNESS = "fenceline"
@@ -84,7 +86,7 @@ def _own(run: RunRecord) -> Iterator[tuple[int, str | None, str, str]]:
         if isinstance(event, FaultBegin | FaultHealed):
             verb = "fault" if isinstance(event, FaultBegin) else "healed"
             yield event.t_ns, None, "warning", f"{verb}: {faults.get(event.id, '?')}"
-        elif not is_baseline(event) and (described := _describe(event)):
+        elif not is_baseline(event) and (described := _describe(event, run.history.topology)):
             yield event.t_ns, event.node, *described
     for incident in run.judgement.incidents:
         yield incident.start_ns, None, "warning", outage_text(incident)
@@ -92,7 +94,7 @@ def _own(run: RunRecord) -> Iterator[tuple[int, str | None, str, str]]:
         yield result.at_ns or run.history.end_ns, None, "error", violation_text(result)
 
 
-def _describe(event: Event) -> tuple[str, str] | None:
+def _describe(event: Event, topology: Topology) -> tuple[str, str] | None:
     """Return the level and the text of ``event``, or None if it is routine."""
     if event.kind in _TEXTS:
         return _TEXTS[event.kind][0], filled(_TEXTS[event.kind][1], event)
@@ -107,7 +109,8 @@ def _describe(event: Event) -> tuple[str, str] | None:
             return "notice", f"{'listens' if event.present else 'does not listen'} on port {event.port}"
         case View():
             members = ", ".join(sorted(event.members)) or "none"
-            return "notice", f"{'has quorum' if event.quorate else 'has no quorum'}; members: {members}"
+            quorum = "has quorum; " if event.quorate else "has no quorum; "
+            return "notice", f"{'' if topology.stack.quorum is NO_QUORUM else quorum}members: {members}"
         case Step(status="begin"):
             return "notice", event.text
         case Step() if event.status != "passed":

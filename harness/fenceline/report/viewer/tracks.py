@@ -14,6 +14,7 @@ from fenceline.judge.expectations.decision import outcomes
 from fenceline.judge.timeline.intervals import Span
 from fenceline.judge.timeline.registers import describe_operation
 from fenceline.model.event import Append, RegisterOperation, Reply, Request, Step
+from fenceline.model.stack import NO_QUORUM
 from fenceline.model.verdict import Incident, Verdict
 from fenceline.report.drawing import lanes, palette
 from fenceline.report.stats import Duration
@@ -240,10 +241,11 @@ def _node_lanes(run: RunRecord) -> Iterator[tuple[str, str, Iterable[Bar]]]:
     shown = {node for node, _ in lanes.shown_nodes(history.events, topology)} | set(topology.service_nodes)
     owners = (node for worst in _incidents_worst_first(run) for node in (worst.owner_before, worst.owner_after))
     targets = (node for span in lanes.fault_spans(history) for node in span.targets)
+    membership = "members" if topology.stack.quorum is NO_QUORUM else "quorum, members"
     for node in (node for node in dict.fromkeys([*owners, *targets, *topology.nodes]) if node in shown):
         yield node, "power", _state_bars(lanes.power_spans(history, node))
         yield node, "cables", _state_bars(lanes.link_spans(history, node))
-        yield node, "quorum, members", _state_bars(lanes.quorum_spans(history, node))
+        yield node, membership, _state_bars(lanes.quorum_spans(history, node))
         for lane in ("transitions", "fencing", "operations", "VRRP"):
             yield node, lane, [bar for on, name, bar in decided if (on, name) == (node, lane)]
         for resource in lanes.replicas(history):
