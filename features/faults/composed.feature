@@ -5,7 +5,10 @@ Feature: Overlapping faults
   # for it. This is safe, but needs an administrator.
   @fencing @quorum
   Scenario: The cluster stays safe when a node loses power while it fences another
-    Given the topology "web-iscsi-3" is up and "webservice" is answering
+    Given the topology "web-iscsi-3" is up and "webservice" is answering, with
+      """
+      stack: {quorum: {wait_for_all: true}}
+      """
     And an outage of "webservice" is expected: one of three has no quorum, and two wait for the third
     And 20 ms after fencing starts: the power of the standby is cut
     When the heartbeat network of the active node is cut

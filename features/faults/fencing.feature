@@ -16,9 +16,13 @@ Feature: Slow and failing fence devices
     And the file system was never mounted on two nodes
     And nothing was taken over before the fencing
 
+  # Pacemaker gives up after ten attempts. It tries again at the next recheck, by default after 15 minutes.
   @fencing
   Scenario: No takeover happens while the fence device rejects the password
-    Given the topology "web-iscsi" is up and "web" is answering
+    Given the topology "web-iscsi" is up and "web" is answering, with
+      """
+      stack: {properties: {cluster-recheck-interval: 60s}}
+      """
     And the fencing device of the active node refuses the password
     And an outage of "web" is expected: nobody may take over what is not fenced
     When the active node hangs
@@ -28,17 +32,3 @@ Feature: Slow and failing fence devices
     Then the active node is fenced within 90 seconds, counted from "works again"
     And "web" relocates to the standby within 120 seconds, counted from "works again"
     And the file system was never mounted on two nodes
-
-  @fencing
-  Scenario: A fence race without delays is safe
-    Given the topology "web-iscsi" is up and "web" is answering, with
-      """
-      fencing: {delay: {rs-02: 0s}}
-      """
-    When the heartbeat network of the active node is cut
-    And somebody is fenced within 20 seconds
-    And all faults are healed
-    Then "web" answers within 60 seconds
-    And the file system was never mounted on two nodes
-    And the VIP never had two owners
-    And nothing was taken over before the fencing

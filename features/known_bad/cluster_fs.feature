@@ -7,7 +7,7 @@ Feature: Cluster file system without effective fencing
     Given the topology "gfs2-iscsi" is up and "farm" is answering, with
       """
       stack: {dlm: {fencing: false}}
-      fencing: {delay: {gfs-01: 20s, gfs-02: 20s}}
+      fencing: {delay: {gfs-01: 24s, gfs-02: 20s}}
       """
     And the invariant "cluster file system freezes" is expected to be violated
     And the invariant "same on every node" is expected to be violated
@@ -45,7 +45,7 @@ Feature: Cluster file system without effective fencing
     Given the topology "gfs2-drbd" is up and "farm" is answering, with
       """
       stack: {dlm: {fencing: false}}
-      fencing: {delay: {gfs-01: 20s, gfs-02: 20s}}
+      fencing: {delay: {gfs-01: 24s, gfs-02: 20s}}
       storage:
         drbd:
           - {name: shared, size: 128M, filesystem: gfs2, protocol: C, dual_primary: true, fencing: dont-care,

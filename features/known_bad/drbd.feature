@@ -47,8 +47,9 @@ Feature: Diverging DRBD replicas
     Then the invariant "single writer" is violated within 60 seconds
     And "ledger" relocates to the standby within 60 seconds
     And the invariant "one instance" is violated within 60 seconds
-    And 20 more records are acknowledged by "ledger" within 120 seconds
-    When all faults are healed
+    # Both nodes answer for the VIP and take writes, so the service does not become steady.
+    When 15 seconds pass
+    And all faults are healed
     Then DRBD reports a split brain of "r0" within 60 seconds
     When the standby is secondary of "r0" within 90 seconds
     And the split brain of "r0" is repaired, and what the standby wrote is thrown away

@@ -13,10 +13,23 @@ Feature: Incidents reported from the field
     When the power of the active node is cut
     Then the invariant "failover budget" is violated within 60 seconds
 
-  @control @fencing
-  Scenario: Fencing by power cycle works for a hung node
+  # A server's BMC confirms the command at once, and cuts the power a second later. See the warning in fence_ipmilan(8).
+  @known_bad @fencing
+  Scenario: Fencing by power cycle is confirmed before a hung server is off
     Given the topology "web-iscsi" is up and "web" is answering, with
       """
+      fencing: {extra: {ipmi: {method: cycle}}}
+      """
+    And the invariant "fence before takeover" is expected to be violated
+    And the invariant "single mount" may also be violated
+    When the active node hangs
+    Then the invariant "fence before takeover" is violated within 30 seconds
+
+  @control @fencing
+  Scenario: Fencing by power cycle works for a hung node whose power goes off at once
+    Given the topology "web-iscsi" is up and "web" is answering, with
+      """
+      hardware: virtual-machine
       fencing: {extra: {ipmi: {method: cycle}}}
       """
     When the active node hangs

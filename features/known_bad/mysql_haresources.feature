@@ -18,8 +18,9 @@ Feature: MySQL pair without STONITH
     And the invariant "single VIP owner" is violated within 30 seconds
     And the invariant "fence before takeover" is violated within 30 seconds
     And the invariant "one instance" is violated within 60 seconds
-    And "mysql" relocates to the standby within 40 seconds
-    And acknowledged records of "mysql" are lost
+    # Both nodes answer for the VIP and take writes, so the service does not become steady.
+    When 15 seconds pass
+    Then acknowledged records of "mysql" are lost
 
   @known_bad
   Scenario: Heartbeat does not notice a hung database

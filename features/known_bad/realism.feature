@@ -13,7 +13,8 @@ Feature: Mistakes that a kinder test cluster would hide
     And the standby is fenced within 20 seconds
     And the invariant "failover budget" is violated within 60 seconds
 
-  @known_bad @fencing
+  # No invariant is violated, so the steps check the defect, and the scenario lacks the tag @known_bad.
+  @fencing
   Scenario: SBD keeps a node out whose iSCSI initiator does not start at boot
     Given the topology "web-iscsi-sbd" is up and "web" is answering
     When the command "systemctl disable open-iscsi" is run on the standby

@@ -29,6 +29,7 @@ Feature: Clusters that do not fully recover
   Scenario: A node that boots within SBD's msgwait learns of its fencing and stops
     Given the topology "web-iscsi-sbd" is up and "web" is answering, with
       """
+      hardware: virtual-machine
       boot_deadline: 60s
       form_deadline: 30s
       fencing: {sbd: {delay_start: 0s}}
@@ -41,7 +42,10 @@ Feature: Clusters that do not fully recover
 
   @control @fencing
   Scenario: A node that delays its start beyond SBD's msgwait rejoins
-    Given the topology "web-iscsi-sbd" is up and "web" is answering
+    Given the topology "web-iscsi-sbd" is up and "web" is answering, with
+      """
+      hardware: virtual-machine
+      """
     When the heartbeat network of the active node is cut
     Then the active node is fenced within 15 seconds
     When the networks of the active node are restored

@@ -104,16 +104,15 @@ Feature: Defects of Patroni 3.0.2 that upstream has fixed
     Then "pgsql" answers within 60 seconds
 
   # Fixed by 8f22fd25 and 3e632a23, in 4.0.6. The new primary reads the old leader key, and demotes itself. The old one
-  # reads it too, and takes the real key through the defect that b4afc683 fixed. Only that second step loses writes.
-  # The kills start a new Raft term, by which the fix recognises a stale member.
-  @known_bad
+  # reads it too, and may take the real key through the defect that b4afc683 fixed. Only that race loses writes, as with
+  # the seed 1. The kills start a new Raft term, by which the fix recognises a stale member.
   Scenario: A new primary believes a stale member of etcd
     Given the topology "pgsql-patroni" is up and "pgsql" is answering, with
       """
       stack: {watchdog: "off", synchronous_mode: "on", failsafe_mode: true}
       mistakes: [no-watchdog]
       """
-    And the invariant "durability" is expected to be violated
+    And the invariant "durability" may also be violated
     When the service network of the primary is cut
     And the daemon "etcd" is killed on the standby
     And the daemon "etcd" is killed on the second standby
@@ -126,6 +125,7 @@ Feature: Defects of Patroni 3.0.2 that upstream has fixed
     And 16 seconds pass
     And all faults are healed
     Then "pgsql" answers within 60 seconds
+    And the log of the second replica contains "Demoting self .immediate-nolock."
 
   # Fixed by 29532763, in 4.0.7. The hang holds Patroni between the two requests of a cycle, while etcd stops.
   # No invariant is violated: the hang explains the interruption, and an outage is exempt while etcd is lost.

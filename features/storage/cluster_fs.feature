@@ -90,7 +90,7 @@ Feature: Cluster file system
     Given the topology "gfs2-iscsi" is up and "farm" is answering, with
       """
       fencing: {method: none}
-      services: {farm: {failover_budget: 60s}}
+      services: {farm: {failover_budget: 120s}}  # the outage includes the boot of the second node
       """
     When the power of the second node is cut
     And the first node has lost sight of the second node within 20 seconds

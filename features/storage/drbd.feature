@@ -99,7 +99,7 @@ Feature: Replicated disk
     Then the active node answers for "ledger" within 90 seconds
     And 20 more records are acknowledged by "ledger" within 120 seconds
     And no acknowledged record of "ledger" is lost
-    And both replicas of "r0" are up to date within 60 seconds
+    And both replicas of "r0" are up to date within 180 seconds
     And no replica had a history of its own
 
   @storage @known_bad

@@ -26,9 +26,13 @@ Feature: Containers on a cluster file system
     And no acknowledged record of "guest-1" is lost
     And nothing was taken over before the fencing
 
+  # The storage host must be back before iSCSI's replacement_timeout. After a server's boot, OCFS2 has had I/O errors.
   @virtual @storage @fencing @control
   Scenario: No record is lost when the storage host and a container host lose power
-    Given the topology "kvm-ocfs2" is up and "guest-1" is answering
+    Given the topology "kvm-ocfs2" is up and "guest-1" is answering, with
+      """
+      hardware: virtual-machine
+      """
     When 20 records have been acknowledged by "guest-1" within 30 seconds
     And the power of the storage host is cut
     And the power of the active node is cut

@@ -3,12 +3,9 @@
 import re
 from pathlib import Path
 
-import pytest
-
 FEATURES = Path(__file__).parents[2] / "features"
 
 
-@pytest.mark.xfail(strict=True, raises=AssertionError, reason="the one about SBD's iSCSI initiator expects none")
 def test_each_seeded_defect_expects_a_violation():
     scenarios = [
         scenario
