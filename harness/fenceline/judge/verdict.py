@@ -60,7 +60,9 @@ def judge_history(history: History) -> Judgement:
     # A missing violation comes last, because a failed step may have ended the scenario before it was due.
     results.sort(key=lambda result: (_is_missing_violation(result), not _is_data_loss(result), not _is_safety(result)))
     try:
-        incidents, figures = with_worse_endpoints(history, all_incidents(history)), run_figures(history)
+        # The time in which a cluster failed to start is no failover time.
+        incidents = with_worse_endpoints(history, all_incidents(history)) if history.is_ready else ()
+        figures = run_figures(history)
     except Exception as error:  # noqa: BLE001 - a missing figure must not cost a proven violation
         incidents, figures = (), {}
         results.append(_crashed("figures", error))

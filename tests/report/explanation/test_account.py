@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import pytest
 
+from fenceline.diagnosis.result_text import headline
 from fenceline.diagnosis.run_record import RunRecord
 from fenceline.model.event import Ready
 from fenceline.report.explanation.account import explain
@@ -93,11 +94,13 @@ def test_the_first_repetition_can_be_rerun(tmp_path):
     assert next_commands(run)["rerun"].endswith("--fenceline-repeat=2")
 
 
-def test_a_cluster_that_never_was_ready_shows_no_failed_budget(tmp_path):
+def test_a_cluster_that_never_was_ready_shows_no_failed_budget_and_no_downtime(tmp_path):
     log = outage(60)
     log.events[:] = [event for event in log.events if not isinstance(event, Ready)]
-    text = failure_text(saved(tmp_path, log))
+    run = saved(tmp_path, log)
+    text = failure_text(run)
     assert text.startswith("INVALID: evidence: the cluster was never ready") and "FAIL" not in text
+    assert headline(run.judgement) == "no downtime was measured"
 
 
 def test_a_guest_cannot_move_the_cursor(tmp_path):
