@@ -1,6 +1,7 @@
 """Failures of nightly campaigns that were caused by our own configuration. script/release-check runs this."""
 
 import contextlib
+import json
 import subprocess
 from pathlib import Path
 
@@ -104,7 +105,7 @@ def test_a_node_that_can_open_no_files_restarts_its_service_in_vain(tmp_path):
 
 
 def test_a_node_that_can_open_no_files_gives_its_service_up_in_time(tmp_path):
-    replay(tmp_path, "services-3", NO_FILES, "virtual-machine", stack="{migration_threshold: 1}")
+    replay(tmp_path, "services-3", NO_FILES, "virtual-machine", stack={"migration_threshold": 1})
 
 
 @pytest.mark.xfail(
@@ -117,9 +118,9 @@ def test_an_episode_with_a_daemon_that_keeps_dying_ends(tmp_path):
     subprocess.run(["timeout", "600", FENCELINE, "chaos", "replay", schedule, "-o", tmp_path], check=True)
 
 
-def replay(tmp_path, topology: str, actions: str, hardware: str = "server", stack: str = "{}") -> None:
+def replay(tmp_path, topology: str, actions: str, hardware: str = "server", **changes: object) -> None:
     schedule = f"topology: {topology}\nseed: 1\nlength: 45s\nprobe_interval: 100ms\nactions: [{actions}]\n"
-    schedule += f"changes: {{hardware: {hardware}, stack: {stack}}}\n"
+    schedule += f"changes: {json.dumps({'hardware': hardware, **changes})}\n"
     (tmp_path / "case.yaml").write_text(schedule)
     subprocess.run(
         [FENCELINE, "chaos", "replay", "case.yaml", "--driver=virtual"], cwd=tmp_path, timeout=1200, check=True
