@@ -56,7 +56,8 @@ _CLEANUP_REACTION_NS, _CLEANUP_RESTART_NS = to_ns(3.0), to_ns(1.0)
 FAILBACK = Exemption(
     "failback",
     "With `failback: true`, a service moves to a preferred node once each time that node becomes eligible again.",
-    "The node booted, resumed or rejoined; a fault on it or a move was undone; or the cluster forgot a failure there.",
+    "The node booted, resumed or rejoined; a fault restarted its software; a fault on it or a move was undone; or the "
+    "cluster forgot a failure there.",
 )
 
 
@@ -208,7 +209,11 @@ def failback(history: History, interruption: Interruption, used_ns: set[int]) ->
         node
         for node in preferred
         if node != new_owner
-        and (new_owner is None or any(cause.displaces(name, node) or cause.impact.dead_links for cause in faults))
+        and (
+            new_owner is None
+            or _is_being_restarted(history, interruption, node)
+            or any(cause.displaces(name, node) or cause.impact.dead_links for cause in faults)
+        )
     )
     target = next(missed, new_owner)
     if not domain.failback or target is None or target not in preferred:
@@ -234,8 +239,14 @@ def return_ns(history: History, interruption: Interruption, node: str) -> int | 
             if (loss.survivor, loss.lost) == (interruption.old_owner, node)
         ),
     ]
+    if _is_being_restarted(history, interruption, node):
+        times.append(interruption.owned_since_ns)  # no event says when its software started
     owned = Span(interruption.moving_since_ns + 1, interruption.start_ns)
     return max((ns for ns in times if ns is not None and ns in owned), default=None)
+
+
+def _is_being_restarted(history: History, interruption: Interruption, node: str) -> bool:
+    return any(cause.may_restart(node, interruption.start_ns) for cause in causes_of(history).faults)
 
 
 def _move_undone_ns(history: History, interruption: Interruption) -> int | None:

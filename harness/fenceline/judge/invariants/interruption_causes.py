@@ -112,15 +112,11 @@ class _Account:
             must_leave = cause.displaces(interruption.service, owner)
         # After a restart in place, the service may still leave an affected node. It may not leave the same node twice,
         # unless an administrator has moved it back there, or the fault itself has restarted the node's software.
-        is_restart = isinstance(cause, Cause) and owner in cause.impact.left and _is_injecting(cause, interruption)
+        is_restart = isinstance(cause, Cause) and cause.may_restart(owner, interruption.start_ns)
         is_first_time = owner not in left or is_restart or was_moved_by_hand(self._history, interruption)
         is_allowed = is_first_time and (must_leave or not (left or was_restarted))
         left |= {owner} if is_allowed else set()
         return is_allowed
-
-
-def _is_injecting(cause: Cause, interruption: Interruption) -> bool:
-    return interruption.start_ns <= (cause.record.injected_ns or 0)
 
 
 def _had_two_owners(history: History, interruption: Interruption) -> bool:

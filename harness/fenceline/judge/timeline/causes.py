@@ -59,6 +59,10 @@ class Cause:
         """Return whether the fault gives ``service`` a reason to leave ``node``."""
         return self.impact.bars(service, node) or node in self.impact.victims
 
+    def may_restart(self, node: str, ns: int) -> bool:
+        """Return whether the fault is still being injected at ``ns``, and so may start and stop ``node``'s software."""
+        return node in self.impact.left and self.span.start_ns <= ns <= (self.record.injected_ns or 0)
+
     def is_move_to(self, service: str, node: str | None) -> bool:
         """Return whether this is an administrator's move of ``service`` to ``node``."""
         return node in self.record.begin.targets and service in self.impact.disturbed
