@@ -109,6 +109,7 @@ class Result:
     seconds: int
     outcomes: dict[str, str]
     defects: list[dict] = field(default_factory=list)  # the rows of ``seeded_defects.matrix``
+    repeated_on: str = ""  # the commit on which only its failed scenarios ran again
 
     @property
     def failures(self) -> dict[str, str]:
@@ -193,7 +194,8 @@ def run_or_repeat(check: Check, commit: str, earlier: Result | None) -> Result |
     if (result := run(replace(check, command=command), earlier.commit)) is None:
         return None
     defects = {(row["scenario"], row["topology"]): row for row in (*earlier.defects, *result.defects)}
-    return replace(result, outcomes=earlier.outcomes | result.outcomes, defects=list(defects.values()))
+    outcomes = earlier.outcomes | result.outcomes
+    return replace(result, outcomes=outcomes, defects=list(defects.values()), repeated_on=commit)
 
 
 def _last_line(check: Check) -> str:
@@ -227,7 +229,8 @@ def page(checks: list[Check], results: list[Result], explanations: dict[str, str
         done = [key for key in keys if key in latest]
         row = [title, f"{len(done)} of {len(keys)}"]
         for table in (first, latest):
-            row += _counts(table[key] for key in done), ", ".join(dict.fromkeys(table[key].commit for key in done))
+            commits = (commit for key in done for commit in (table[key].commit, table[key].repeated_on) if commit)
+            row += _counts(table[key] for key in done), ", ".join(dict.fromkeys(commits))
         lines.append(f"| {' | '.join(row)} |")
     lines.append("\n## Platforms\n\n| Check | Result | Commit |\n|---|---|---|")
     for check in (check for check in checks if check.part in ("drivers", "hosts")):
@@ -236,7 +239,8 @@ def page(checks: list[Check], results: list[Result], explanations: dict[str, str
     lines.append("\n## What did not pass\n\n| Name | Result | Explanation | Latest result |\n|---|---|---|---|")
     failures = {name: (text, latest[each.part, each.name]) for each in results for name, text in each.failures.items()}
     for name, (text, last) in failures.items():
-        now = "the same" if name in last.failures else last.outcomes.get(name, "removed")
+        now = "not passed" if name in last.failures else last.outcomes.get(name, "removed")
+        now += f" on {last.repeated_on or last.commit}"
         cells = f"`{name}`", text, explanations.get(name, "**unexplained**"), now
         lines.append(f"| {' | '.join(cell.replace('|', '/') for cell in cells)} |")
     return "\n".join(lines) + "\n"

@@ -44,7 +44,7 @@ def test_a_missing_episode_is_broken():
 def test_a_first_failure_stays_on_the_page_after_it_was_fixed():
     results = [Result("hosts", "x", commit, "", 1, {"x": text}) for commit, text in (("c1", "bad"), ("c2", "PASS"))]
     text = page([Check("hosts", "x", "")], results, {})
-    assert "| 1 of 1 | 1 other | c1 | 1 PASS | c2 |" in text and "| `x` | bad | **unexplained** | PASS |" in text
+    assert "| 1 of 1 | 1 other | c1 | 1 PASS | c2 |" in text and "| `x` | bad | **unexplained** | PASS on c2 |" in text
 
 
 def test_only_checks_without_a_result_run_and_an_interrupted_one_has_none(monkeypatch, tmp_path):
@@ -101,3 +101,4 @@ def test_only_the_failed_scenarios_of_a_file_are_repeated(monkeypatch, failed, a
     result = release_check.run_or_repeat(check, "new", earlier)
     assert (check.folder / "output.txt").read_text() == f"{arguments}\n"
     assert (result.commit, result.outcomes) == (commit, outcomes)
+    assert (result.repeated_on or result.commit) == "new"
