@@ -2,14 +2,11 @@
 
 from pathlib import Path
 
-import pytest
-
 from tests.corpus import runs
 
 FEATURES = Path(__file__).parents[2] / "features"
 
 
-@pytest.mark.xfail(strict=True, raises=AssertionError, reason="two have none: run script/corpus record")
 def test_each_scenario_of_the_tour_has_a_saved_run():
     tagged = sum(path.read_text().count("@tour") for path in FEATURES.rglob("*.feature"))
     assert len(list((runs.RUNS / "tour").iterdir())) == tagged
