@@ -15,7 +15,7 @@ features/faults/fencing.feature::test_no_takeover_happens_while_the_fence_device
   no request. The step failed rightly, because the topology no longer shortens cluster-recheck-interval.
 features/faults/fencing.feature::test_a_fence_race_without_delays_is_safe: >-
   true finding: with a BMC that needs a second, each node switched the other off. Only one was switched on again, and it
-  waited for its peer because of wait_for_all. The scenario expected a survivor.
+  waited for its peer because of wait_for_all. The scenario expected a survivor. `known_bad/realism.feature` shows this race.
 features/known_bad/cluster_fs.feature::test_a_lock_manager_that_does_not_wait_for_fencing_loses_records: &equal-delays >-
   scenario error: the seeded defect was found. But both nodes had the same fencing delay, and so switched each other off.
 features/known_bad/cluster_fs.feature::test_dual_primaries_without_fencing_diverge: *equal-delays
@@ -26,7 +26,7 @@ features/known_bad/mysql_haresources.feature::test_both_nodes_become_primary_whe
   scenario error: the seeded defect was found. But a step waited for a steady service while two nodes answered for the VIP.
 features/known_bad/field.feature::test_fencing_by_power_cycle_works_for_a_hung_node: >-
   true finding: with method=cycle, fence_ipmilan reports success a second before a server is off, as its manual warns. The
-  standby mounted the disk in that second. The scenario took the method for safe.
+  standby mounted the disk in that second. The scenario took the method for safe, and is now a seeded defect with a control.
 features/known_bad/recovery.feature::test_a_node_that_boots_within_sbd_s_msgwait_learns_of_its_fencing_and_stops: >-
   scenario error: a server boots for longer than msgwait, so the defect needs a virtual machine.
 features/known_bad/upstream_patroni.feature::test_a_new_primary_believes_a_stale_member_of_etcd: >-
@@ -53,7 +53,7 @@ gfs2-drbd 4: &won-race >-
 kvm-machines 2: *won-race
 gfs2-iscsi 2: >-
   true finding: one of two nodes resumed from a CPU overload, and fenced its healthy peer. The nightly baseline accepts this
-  cause, but the diagnosis named it only after a pause.
+  cause, but at first the diagnosis named it only after a pause.
 kvm-machines 4: >-
   harness error: the records were really lost. Our hook created the virtual machine's image without syncing its link, the host
   was reset a second later, and the other host created an empty image.

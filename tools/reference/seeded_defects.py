@@ -16,7 +16,7 @@ from fenceline.model.verdict import Verdict
 _INTRODUCTION = """\
 # Seeded defects
 
-Each scenario with the tag `@known_bad` runs a cluster with a known defect. The table shows which
+A scenario that allows a violation or has the tag `@known_bad` runs a cluster with a known defect. The table shows which
 [invariants](invariants.md) its runs violated, whether or not the scenario declares the violation as expected. A
 scenario with the tag `@control` is a similar one without the defect, and must pass. A violation in any
 other scenario is unexpected, and the [release check](release-check.md) explains it.
