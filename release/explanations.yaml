@@ -77,7 +77,7 @@ web-iscsi-qdevice 0: >-
   node joined the cluster and never finished its shutdown, while its iSCSI session was already closed.
 nightly failures that our own configuration caused: >-
   scenario error: the tests' schedules emptied the topology's stack, so 14 of 16 were refused before they ran. Once they
-  ran, one showed a true finding, which is now an expected failure: in `pgsql-paf`, a primary that was cut off diverges, and is rebuilt only at boot.
+  ran, one showed a true finding: in `pgsql-paf`, a primary that was cut off diverged, and was rebuilt only at boot.
 tune on keepalived: >-
   harness error: we started it at idle priority on a busy host, where its run in real time stalled for seconds. `tune` said that
   it was inconclusive. It was run again on the same commit.

@@ -11,8 +11,7 @@ from benchmarks.attach.site import FENCELINE
 from fenceline.diagnosis.failure import failure_of
 from fenceline.diagnosis.opening import diagnose
 from fenceline.diagnosis.result_text import violations
-from fenceline.diagnosis.run_record import RunRecord, load_run_record
-from fenceline.model.verdict import Verdict
+from fenceline.diagnosis.run_record import load_run_record
 
 #: name: (topology, actions)
 CASES = {
@@ -51,6 +50,10 @@ CASES = {
         "lvs-keepalived",
         "{fault: slow-boot, with: {node: lb2}, at: 1s, for: 26.6s}",
     ),
+    "a primary of PAF that is cut off is demoted in time, and follows its successor": (
+        "pgsql-paf",
+        "{fault: network-cut, with: {node: the node that serves now, networks: [service]}, at: 2s}",
+    ),
     "a router learns of a standby that took over without networks": (
         "web-upgrade",
         "{fault: network-cut, with: {node: rs-02, networks: [heartbeat, service]}, at: 2s}",
@@ -65,17 +68,6 @@ CASES = {
 @pytest.mark.parametrize("name", CASES)
 def test_the_shipped_topology_survives(tmp_path, name):
     replay(tmp_path, *CASES[name])
-
-
-@pytest.mark.xfail(strict=True, raises=AssertionError, reason="pgsql-paf rebuilds a diverged primary only at boot")
-def test_a_primary_of_paf_that_is_cut_off_is_demoted_in_time_and_follows_its_successor(tmp_path):
-    action = "{fault: network-cut, with: {node: the node that serves now, networks: [service]}, at: 2s}"
-    with contextlib.suppress(subprocess.CalledProcessError):
-        replay(tmp_path, "pgsql-paf", action)
-    run = saved_run(tmp_path)
-    if others := violation_kinds(run) - {"not-recovered"}:
-        pytest.fail(f"this is not the known defect: {others}")
-    assert run.judgement.verdict is Verdict.PASS
 
 
 def test_a_disk_that_fails_while_its_storage_host_boots_is_not_formatted_again(tmp_path):
@@ -104,8 +96,10 @@ def test_a_node_that_can_open_no_files_restarts_its_service_in_vain(tmp_path):
     """A true finding: without a migration-threshold, two monitors and the stop of nginx add up to 40 s of 30 s."""
     with pytest.raises(subprocess.CalledProcessError):
         replay(tmp_path, "services-3", NO_FILES, "virtual-machine")
-    run = saved_run(tmp_path)
-    assert violation_kinds(run) == {"interrupted-again", "over-budget"}
+    (verdict,) = tmp_path.rglob("verdict.json")
+    run = load_run_record(verdict.parent)
+    kinds = {problem.kind for result in violations(run.judgement) for problem in result.problems}
+    assert kinds == {"interrupted-again", "over-budget"}
     cause, _ = diagnose(failure_of(run))
     assert cause.name == "operation-timed-out:nginx:monitor"
 
@@ -122,15 +116,6 @@ def test_a_node_that_can_open_no_files_gives_its_service_up_in_time(tmp_path):
 def test_an_episode_with_a_daemon_that_keeps_dying_ends(tmp_path):
     schedule = Path(__file__).parent / "cases" / "spinning-guest.yaml"
     subprocess.run(["timeout", "600", FENCELINE, "chaos", "replay", schedule, "-o", tmp_path], check=True)
-
-
-def saved_run(tmp_path) -> RunRecord:
-    (verdict,) = tmp_path.rglob("verdict.json")
-    return load_run_record(verdict.parent)
-
-
-def violation_kinds(run: RunRecord) -> set[str]:
-    return {problem.kind for result in violations(run.judgement) for problem in result.problems}
 
 
 def replay(tmp_path, topology: str, actions: str, hardware: str = "server", **changes: object) -> None:

@@ -50,17 +50,31 @@ files:
     host all all all trust
     host replication all @address@/32 reject
     host replication all all trust
-  # PAF leaves it to the administrator to rebuild a failed node, whose data may have diverged. This does it at boot.
+  # PAF leaves it to the administrator to rebuild a node whose data may have diverged. Pacemaker then starts the copy.
+  /etc/fenceline/rebuild: |
+    PATH=/usr/local/pgsql/bin:$PATH
+    cd @mountpoint@ && rm -rf new || exit
+    timeout 60 pg_basebackup -h @address@ -p @port@ -D new -c fast --no-manifest && touch new/standby.signal || exit
+    ! pgrep -x postgres >/dev/null || pg_ctl stop -D data -m immediate || exit
+    rm -rf data && mv new data && sync -f .
+  # A node that boots may have crashed as the primary.
   /etc/fenceline/rejoin: |
     cd @mountpoint@ || exit 0
     [ ! -e data/postmaster.pid ] || ! pgrep -x postgres >/dev/null || exit 0
     [ -e data/postmaster.opts ] || [ -e data/backup_label ] || exit 0  # it has never run
     ready() { /usr/local/pgsql/bin/pg_isready -q -t 1 -h @address@ -p @port@; }
     while ! ready; do [ $SECONDS -lt 30 ] || exit 0; sleep 1; done
-    rm -rf new
-    timeout 60 /usr/local/pgsql/bin/pg_basebackup -h @address@ -p @port@ -D new -c fast --no-manifest &&
-        touch new/standby.signal && rm -rf data && mv new data && sync -f .
+    . /etc/fenceline/rebuild
+  # A primary that was cut off is demoted without a reboot. PostgreSQL logs that it cannot follow the new timeline.
+  /etc/systemd/system/rebuild-diverged.service: |
+    [Service]
+    User=postgres
+    ExecStart=/bin/bash -c 'grep -q "forked off" <(tail -n 0 -F /var/log/postgresql/fenceline.log) && . /etc/fenceline/rebuild'
+    Restart=always
+    RestartSec=5
   /etc/systemd/system/corosync.service.d/rejoin.conf: |
+    [Unit]
+    Wants=rebuild-diverged.service
     [Service]
     ExecStartPre=-/usr/sbin/runuser -u postgres -- /bin/bash /etc/fenceline/rejoin
     TimeoutStartSec=180
