@@ -102,6 +102,12 @@ def test_a_mount_that_fails_may_write_while_no_other_node_has_the_disk():
         assert_violated(log.mount(2, A, False).end(40), "without having it mounted")
 
 
+def test_a_mount_that_fails_may_not_write_while_a_hung_node_has_the_disk():
+    log = Log().baseline().ready(1).ticks(0.1, 5, A).ticks(0.1, 40, B)
+    log.add(15, "guest", B, "start.begin", resource="web-filesystem").write(15.1, B)
+    assert log.end(40).check(CHECK).verdict is Verdict.FAIL
+
+
 def test_a_write_long_after_the_mount_was_gone():
     log = Log().baseline().ready(1).ticks(0.1, 25, A, B).mount(5, A, False).write(15, A).end(25)
     assert_violated(log, "without having it mounted")

@@ -215,7 +215,11 @@ class _Disk:
         }
 
     def _is_mounting(self, write: DiskWrite) -> bool:
-        """Return whether the node of ``write`` was the last to start the file system. A mount that fails writes too."""
+        """Return whether ``write`` belongs to the last start of a file system that no other node had, not even one
+        that hung. A mount that fails writes too.
+        """
+        if any(held.node != write.node and held.possible.holds_at(write.t_ns) for held in self.mounts):
+            return False
         topology, recently = self.history.topology, Edge.of(write).span.widened(MOUNTING_NS)
         names = resource_names(topology, topology.services, self.key)
         starts = [] if None in names else resource_actions(self.history, "start.begin", None, names, recently)
