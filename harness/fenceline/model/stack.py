@@ -217,9 +217,6 @@ class StackModel(Strict):
     #: The seconds that the stack takes to give up the connection to a remote node, and to connect to one that booted.
     remote_timeout_s: ClassVar[float] = 0.0
     remote_reconnect_s: ClassVar[float] = 0.0
-    #: The stack stops trying to fence a node after this many attempts, or after they have failed for this many seconds.
-    max_fencing_attempts: ClassVar[int] = 10
-    max_fencing_s: ClassVar[float] = 60.0
 
     if TYPE_CHECKING:  # at run time, these properties would conflict with the subclasses' fields
 
@@ -230,6 +227,11 @@ class StackModel(Strict):
         @property
         def token(self) -> float:
             """Corosync's token timeout in seconds. Only a stack with ``on_corosync`` has it."""
+
+    @property
+    def max_fencing_attempts(self) -> float:
+        """After how many failed attempts the stack stops trying to fence a node. It may be infinite."""
+        return 10
 
     @property
     def packets_port(self) -> int | None:

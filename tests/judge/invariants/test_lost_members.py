@@ -153,6 +153,23 @@ def test_attempts_that_never_reach_the_device_count_while_the_fault_lasts(repair
     assert log.end(300).check(NAME).verdict is verdict
 
 
+@pytest.mark.parametrize(("failures_after_repair", "verdict"), [(1, PASS), (2, FAIL)])
+def test_a_cluster_that_still_tries_after_the_repair_has_not_given_up(failures_after_repair, verdict):
+    log = without_standby().fault(3, "fence-device-dead", id=2, healed=90, impact=Impact(unfenceable=frozenset({C})))
+    for t in range(failures_after_repair):
+        log.bmc(95 + 10 * t, C, ok=False)
+    assert log.end(300).check(NAME).verdict is verdict
+
+
+@pytest.mark.parametrize(("attempts", "verdict"), [("3", PASS), ("0", FAIL), ("20", FAIL), ("INFINITY", FAIL)])
+def test_stonith_max_attempts_decides_when_the_cluster_gives_up(attempts, verdict):
+    log = without_standby().fault(3, "fence-device-dead", id=2, healed=20, impact=Impact(unfenceable=frozenset({C})))
+    log.topology.stack.properties["stonith-max-attempts"] = attempts
+    for t in range(5):
+        log.bmc(7 + t, C, ok=False)
+    assert log.end(300).check(NAME).verdict is verdict
+
+
 def test_no_fencing_is_required_while_it_is_disabled():
     log, cluster_topology = without_standby(), topology(3)
     log.fault(3, "config-change", id=2, impact=ConfigChange("stonith-enabled", "false").impact(cluster_topology))

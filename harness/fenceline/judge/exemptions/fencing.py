@@ -47,8 +47,11 @@ FENCING_NOT_NEEDED = Exemption(
 FENCING_GIVEN_UP = Exemption(
     "fencing given up",
     "After `stonith-max-attempts` failures, Pacemaker does not try again until `cluster-recheck-interval` has passed.",
-    "A fault kept the node from being fenced for a minute, or for ten attempts.",
+    "A fault kept the node from being fenced for that many attempts, or for 6 s for each and at least a minute. No new "
+    "attempt failed afterwards.",
 )
+#: The seconds that count as one failed attempt, because not every log shows the attempts.
+_ATTEMPT_S = 6.0
 
 
 def frozen_file_system(history: History, node: str, ns: int, service: str | None = None) -> Iterator[ExemptionUse]:
@@ -94,9 +97,22 @@ def fencing_waived(history: History, loss: Loss, until_ns: int) -> Iterator[Exem
         if applies:
             yield from FENCING_NOT_NEEDED.over(history, loss.span, detail, nodes=[node])
     failing = exempt_times(use for use in fencing_postponed(history, loss) if use.name == CANNOT_FENCE.name) & [span]
-    if failing.seconds > stack.max_fencing_s or _failed_attempts(history, node, failing) >= stack.max_fencing_attempts:
+    if _has_given_up(history, node, failing, span):
         detail = f"fencing had failed for {failing.seconds:.1f} s"
         yield from FENCING_GIVEN_UP.over(history, loss.span, detail, nodes=[node])
+
+
+def _has_given_up(history: History, node: str, failing: IntervalSet, span: Span) -> bool:
+    """Return whether the stack used up its attempts while faults kept them ``failing``, and made no more in ``span``.
+
+    The attempt that was under way when the last fault ended may still fail.
+    """
+    attempts = history.topology.stack.max_fencing_attempts
+    is_long = failing.seconds > max(attempts, 10) * _ATTEMPT_S
+    if not failing or not (is_long or _failed_attempts(history, node, failing) >= attempts):
+        return False
+    since_repair = Span(max(each.end_ns for each in failing), span.end_ns)
+    return _failed_attempts(history, node, IntervalSet([since_repair])) <= 1
 
 
 def _failed_attempts(history: History, node: str, during: IntervalSet) -> int:

@@ -287,6 +287,12 @@ class PacemakerSettings(StackModel):
         return usual if self.start_failure_is_fatal else max(usual, self.migration_threshold or math.inf)
 
     @property
+    def max_fencing_attempts(self) -> float:
+        text = str(self.properties.get("stonith-max-attempts", "")).lstrip("+")
+        attempts = float(text) if text.isdecimal() or text == "INFINITY" else 0
+        return attempts or super().max_fencing_attempts  # Pacemaker replaces a value below 1 by the default
+
+    @property
     def displaces_services(self) -> bool:
         return self.properties.get("placement-strategy", "default") != "default"
 
