@@ -16,6 +16,7 @@ from typing import NamedTuple
 from fenceline.model import common_impacts
 from fenceline.model.fencing import SBD
 from fenceline.model.impact import Impact, Link
+from fenceline.model.stack import NO_QUORUM
 from fenceline.model.storage import storage_kinds_in
 from fenceline.model.topology import Topology
 
@@ -77,6 +78,8 @@ def find_obstacle(
         _obstacle_in(topology, service, impact, partition, stays_in_place, quorate)
         for partition in surviving_partitions(topology, impact) or quorate
     ]
+    if not obstacles and topology.stack.quorum is NO_QUORUM:
+        return Obstacle(Lack.NODE, "no node of the cluster is left")
     if not obstacles:
         return Obstacle(Lack.QUORUM, _no_quorum_reason(topology, impact))
     return None if None in obstacles else obstacles[0]

@@ -265,6 +265,15 @@ def test_a_director_may_answer_after_the_earliest_time_at_which_it_gave_up_its_a
     assert (lost.owner_before, lost.owner_after) == ("lb1", "lb2")
 
 
+def test_a_failover_under_keepalived_has_no_quorum_phase():
+    log, vip = Log(load_topology("lvs-keepalived")).ready(0.5), {"ip": "192.168.70.200", "device": "eth1"}
+    for t, node, present in ((0.1, "lb1", True), (1.95, "lb1", False), (4.5, "lb2", True)):
+        log.add(t, "guest", node, "address", 0, **vip, present=present)
+    log.quorum(0.2, "lb2", True, "lb2").quorum(2.5, "lb2", False).quorum(3.5, "lb2", True, "lb2")
+    (lost,) = outages_of(log.good(0.2, 2, "www1").bad(2, 4.5, took=0.001).good(4.52, 7, "www1"))
+    assert "quorum" not in phases(lost)
+
+
 def test_the_last_reply_may_coincide_with_the_power_cut_of_its_director():
     """Regression: in virtual time both events have the same timestamp, and the report said "lb2 → lb2"."""
     topology = load_topology("lvs-keepalived")

@@ -189,6 +189,8 @@ class Failover:
 
     def _quorate(self, dropped: Edge | None) -> Edge | None:
         """Return when the new owner regained quorum, or was quorate without the old owner."""
+        if self.history.topology.stack.moves_addresses_only:
+            return None  # such a view only says that the node's software runs
         views = views_during(self.history, self.new_owner or "", self._span)
         regained = [view for before, view in pairwise(views) if view.quorate and not before.quorate]
         if regained or dropped is None or self.new_owner == self.old_owner:
