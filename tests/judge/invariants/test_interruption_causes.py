@@ -587,21 +587,26 @@ def test_a_failback_may_be_diverted_if_its_target_is_lost(failback, lost, impact
 
 
 @pytest.mark.parametrize(
-    ("failback", "injected", "owners", "verdict"),
+    ("failback", "injected", "state", "owners", "verdict"),
     [
-        (True, 25, [B], PASS),
-        (True, 25, [A, B], PASS),
-        (False, 25, [B], FAIL),
-        (True, 12, [B], FAIL),
-        (True, 25, [B, B], FAIL),
+        (True, 25, "BACKUP", [B], PASS),
+        (True, 25, "BACKUP", [A, B], PASS),
+        (False, 25, "BACKUP", [B], FAIL),
+        (True, 12, "BACKUP", [B], FAIL),
+        (True, 25, "BACKUP", [B, B], FAIL),
+        (True, 25, "FAULT", [B], FAIL),
+        (True, 25, None, [B], FAIL),
+        (True, 45, "BACKUP", [A, B, A, B], FAIL),
     ],
 )
-def test_a_node_whose_software_a_fault_restarts_may_take_the_service_back_once(failback, injected, owners, verdict):
+def test_a_node_that_a_fault_restarts_may_take_the_service_back_once(failback, injected, state, owners, verdict):
     log = with_service_settings(domain={"nodes": [A, B], "failback": failback})
     log.fault(5, "start-interrupted", A, impact=Impact(left=frozenset({A})))
     log.events[:] = [event for event in log.events if event.kind != "fault.injected"]
     moved(log.add(injected, "fault", None, "fault.injected", id=1), 6, A, B)
-    for t, old, new in zip((16, 22), (B, *owners), owners, strict=False):
+    if state:
+        log.add(14, "log", A, "vrrp.state", instance="web", state=state)
+    for t, old, new in zip((16, 22, 28, 34), (B, *owners), owners, strict=False):
         moved(log, t, old, new)
     result = end_and_check(log)
     assert result.verdict is verdict, result.reason

@@ -9,7 +9,7 @@ from fenceline.judge.exemptions.fencing import LOSSY_LINKS, frozen_file_system
 from fenceline.judge.exemptions.registry import Exemption
 from fenceline.judge.timeline.causes import causes_of
 from fenceline.judge.timeline.fault_records import FaultRecord, fault_records, faults_during
-from fenceline.judge.timeline.history import History
+from fenceline.judge.timeline.history import History, first
 from fenceline.judge.timeline.interruption_causes import faults_behind
 from fenceline.judge.timeline.intervals import Edge, Ended, Span, to_ns
 from fenceline.judge.timeline.membership import member_losses
@@ -211,7 +211,7 @@ def failback(history: History, interruption: Interruption, used_ns: set[int]) ->
         if node != new_owner
         and (
             new_owner is None
-            or _is_being_restarted(history, interruption, node)
+            or (interruption.is_in_place and _restarted_ns(history, interruption, node))
             or any(cause.displaces(name, node) or cause.impact.dead_links for cause in faults)
         )
     )
@@ -238,15 +238,21 @@ def return_ns(history: History, interruption: Interruption, node: str) -> int | 
             for loss in member_losses(history)
             if (loss.survivor, loss.lost) == (interruption.old_owner, node)
         ),
+        _restarted_ns(history, interruption, node),
     ]
-    if _is_being_restarted(history, interruption, node):
-        times.append(interruption.owned_since_ns)  # no event says when its software started
     owned = Span(interruption.moving_since_ns + 1, interruption.start_ns)
     return max((ns for ns in times if ns is not None and ns in owned), default=None)
 
 
-def _is_being_restarted(history: History, interruption: Interruption, node: str) -> bool:
-    return any(cause.may_restart(node, interruption.start_ns) for cause in causes_of(history).faults)
+def _restarted_ns(history: History, interruption: Interruption, node: str) -> int | None:
+    """Return when ``node`` first was a member or an eligible VRRP router again, if a fault is restarting it."""
+    cause = first(cause for cause in causes_of(history).faults if cause.may_restart(node, interruption.start_ns))
+    if cause is None:
+        return None
+    states = (each for each in history.decisions if (each.kind, each.node) == ("vrrp.state", node))
+    times = [each.t_ns for each in states if each.state != "FAULT"]
+    times += [loss.back_ns for loss in member_losses(history) if loss.lost == node]
+    return min((ns for ns in times if cause.span.start_ns < ns <= interruption.start_ns), default=None)
 
 
 def _move_undone_ns(history: History, interruption: Interruption) -> int | None:

@@ -63,6 +63,8 @@ class _Account:
         #: By the id of a cause: the nodes that the service has left for it, and whether it was restarted in place.
         self._left: dict[str, set[str]] = defaultdict(set)
         self._restarted: set[str] = set()
+        #: The nodes that it has left a second time, because the fault started and stopped their software once.
+        self._left_again: dict[str, set[str]] = defaultdict(set)
         self._failbacks_ns: set[int] = set()
 
     def judge(self, interruption: Interruption) -> str:
@@ -113,7 +115,10 @@ class _Account:
         # After a restart in place, the service may still leave an affected node. It may not leave the same node twice,
         # unless an administrator has moved it back there, or the fault itself has restarted the node's software.
         is_restart = isinstance(cause, Cause) and cause.may_restart(owner, interruption.start_ns)
-        is_first_time = owner not in left or is_restart or was_moved_by_hand(self._history, interruption)
+        is_first_time = owner not in left or was_moved_by_hand(self._history, interruption)
+        if is_restart and not is_first_time and owner not in self._left_again[cause.id]:
+            self._left_again[cause.id].add(owner)
+            is_first_time = True
         is_allowed = is_first_time and (must_leave or not (left or was_restarted))
         left |= {owner} if is_allowed else set()
         return is_allowed
