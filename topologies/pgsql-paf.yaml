@@ -4,10 +4,11 @@
 name: pgsql-paf
 description: Three nodes; PostgreSQL streaming replication, VIP on the primary; Pacemaker with PAF, fence_ipmilan
 
+# With 512M, Corosync on the primary stalls for a second after a replica has copied the database.
 nodes:
-  db-01: {}
-  db-02: {}
-  db-03: {}
+  db-01: {memory: 768M}
+  db-02: {memory: 768M}
+  db-03: {memory: 768M}
 
 networks:
   heartbeat:  {role: heartbeat,  subnet: 10.101.1.0/24}

@@ -87,8 +87,7 @@ Feature: PostgreSQL streaming replication under Pacemaker
     Then the invariant "no stale reads" is violated within 10 seconds
 
   # PAF compares only the replicas that run. The other replica has the commits, but it is in standby.
-  # A node spins for seconds when the old primary rejoins, which leaves a run in virtual time UNKNOWN.
-  @known_bad @uml
+  @known_bad
   Scenario: A lagging replica is promoted if it is the only candidate
     Given the topology "pgsql-paf" is up and "pgsql" is answering
     And the invariant "durability" is expected to be violated
