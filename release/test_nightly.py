@@ -118,6 +118,14 @@ def test_an_episode_with_a_daemon_that_keeps_dying_ends(tmp_path):
     subprocess.run(["timeout", "600", FENCELINE, "chaos", "replay", schedule, "-o", tmp_path], check=True)
 
 
+@pytest.mark.xfail(strict=True, raises=AssertionError, reason="Corosync spins, and the simulation leaves that time out")
+def test_an_episode_of_paf_is_decided_in_virtual_time(tmp_path):
+    schedule = Path(__file__).parent / "cases" / "stalled-corosync.yaml"
+    subprocess.run([FENCELINE, "chaos", "replay", schedule, "-o", tmp_path], timeout=600, check=False)
+    (verdict,) = tmp_path.rglob("verdict.json")
+    assert "that the simulation left out" not in verdict.read_text()
+
+
 def replay(tmp_path, topology: str, actions: str, hardware: str = "server", **changes: object) -> None:
     schedule = f"topology: {topology}\nseed: 1\nlength: 45s\nprobe_interval: 100ms\nactions: [{actions}]\n"
     schedule += f"changes: {json.dumps({'hardware': hardware, **changes})}\n"
