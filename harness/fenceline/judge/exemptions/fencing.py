@@ -47,8 +47,8 @@ FENCING_NOT_NEEDED = Exemption(
 FENCING_GIVEN_UP = Exemption(
     "fencing given up",
     "After `stonith-max-attempts` failures, Pacemaker does not try again until `cluster-recheck-interval` has passed.",
-    "A fault kept the node from being fenced for that many attempts, or for 6 s for each and at least a minute. No new "
-    "attempt failed afterwards.",
+    "A fault made that many attempts fail, or lasted long enough for them: 6 s per attempt, and at least a minute. At "
+    "most one attempt failed after the fault.",
 )
 #: The seconds that count as one failed attempt, because not every log shows the attempts.
 _ATTEMPT_S = 6.0

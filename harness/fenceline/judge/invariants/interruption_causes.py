@@ -6,7 +6,7 @@ time in which no node ran all resources of the service.
 
 from __future__ import annotations
 
-from collections import defaultdict
+from collections import Counter, defaultdict
 from itertools import chain
 
 from fenceline.judge.check_results import Tally
@@ -60,11 +60,9 @@ class _Account:
 
     def __init__(self, history: History, tally: Tally) -> None:
         self._history, self._tally = history, tally
-        #: By the id of a cause: the nodes that the service has left for it, and whether it was restarted in place.
-        self._left: dict[str, set[str]] = defaultdict(set)
+        #: By the id of a cause: how often the service has left each node for it, and whether it was restarted in place.
+        self._left: dict[str, Counter[str]] = defaultdict(Counter)
         self._restarted: set[str] = set()
-        #: The nodes that it has left a second time, because the fault started and stopped their software once.
-        self._left_again: dict[str, set[str]] = defaultdict(set)
         self._failbacks_ns: set[int] = set()
 
     def judge(self, interruption: Interruption) -> str:
@@ -112,15 +110,13 @@ class _Account:
             must_leave = not left or is_cut or _had_two_owners(self._history, interruption)
         else:
             must_leave = cause.displaces(interruption.service, owner)
-        # After a restart in place, the service may still leave an affected node. It may not leave the same node twice,
-        # unless an administrator has moved it back there, or the fault itself has restarted the node's software.
+        # After a restart in place, the service may still leave an affected node. It may leave each node once, or twice
+        # if the fault itself restarts the node's software. It may leave again if an administrator has moved it back.
         is_restart = isinstance(cause, Cause) and cause.may_restart(owner, interruption.start_ns)
-        is_first_time = owner not in left or was_moved_by_hand(self._history, interruption)
-        if is_restart and not is_first_time and owner not in self._left_again[cause.id]:
-            self._left_again[cause.id].add(owner)
-            is_first_time = True
-        is_allowed = is_first_time and (must_leave or not (left or was_restarted))
-        left |= {owner} if is_allowed else set()
+        may_leave = left[owner] < (2 if is_restart else 1) or was_moved_by_hand(self._history, interruption)
+        is_allowed = may_leave and (must_leave or not (left or was_restarted))
+        if is_allowed:
+            left[owner] += 1
         return is_allowed
 
 

@@ -215,8 +215,9 @@ class _Disk:
         }
 
     def _is_mounting(self, write: DiskWrite) -> bool:
-        """Return whether ``write`` belongs to the last start of a file system that no other node had, not even one
-        that hung. A mount that fails writes too.
+        """Return whether ``write`` comes from the latest attempt to mount the file system.
+
+        A mount writes even if it fails. That is excused only if no other node may have the mount, as a hung one may.
         """
         if any(held.node != write.node and held.possible.holds_at(write.t_ns) for held in self.mounts):
             return False
