@@ -5,7 +5,7 @@
 The pairs are drawn with a fixed seed, and run as chaos episodes in virtual time. In a third of them, the healing of
 one fault concerns a unit that the other one claims, and in another third the power or a cable. A pair is replaced if
 one of its faults has no effect, such as the kill of a daemon that the other fault has stopped. Each result is appended
-to release/fault_pairs.jsonl with its commit. Commit that file: the next call continues from it.
+to reports/fault-pairs/results.jsonl with its commit, and the next call continues from it. Delete it to start again.
 
 exit status: 0 all pairs have run, and passed or shown a known defect; 1 otherwise.
 """
@@ -39,7 +39,8 @@ from fenceline.model.verdict import Verdict
 from fenceline.observe.log import EventLog
 
 ROOT = Path(__file__).resolve().parents[1]
-RESULTS, OUTPUT = ROOT / "release/fault_pairs.jsonl", ROOT / "reports/fault-pairs"
+OUTPUT = ROOT / "reports/fault-pairs"
+RESULTS = OUTPUT / "results.jsonl"
 SEED = 86
 #: For each topology, the number of pairs that share a unit, another part, and only the node.
 TOPOLOGIES = {

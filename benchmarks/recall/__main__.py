@@ -5,7 +5,8 @@
 ``defects.yaml`` lists the defects. Each names a plan in this folder, whose topology has the defect's feature. A plan
 runs on one core until its ``time`` is used up as CPU time, so that a busy host changes nothing, or until all its
 defects are found. Pass the same DIR to resume.
- ``results.json`` then lists the *candidates*: the episodes whose logs have a defect's lines. A defect is found
+
+``DIR/PLAN/result.json`` lists the *candidates*: the episodes whose logs have a defect's lines. A defect is found
 only if such an episode failed because of it, so read the run, or replay it on the fixed package.
 
 It needs root, for a control group that counts the CPU time of the guests.
@@ -41,7 +42,6 @@ from fenceline.diagnosis.merged_log import merged_log
 from fenceline.diagnosis.run_record import load_run_record
 
 _HERE = Path(__file__).parent
-_RESULTS = _HERE / "results.json"
 
 
 @dataclass
@@ -128,8 +128,7 @@ def run(name: str, folder: Path, defects: dict[str, dict[str, Any]]) -> None:
             ).run()
         finally:
             result = {"generator": commit.strip()} | result_of(store, defects)
-            results = json.loads(_RESULTS.read_text()) if _RESULTS.exists() else {}
-            _RESULTS.write_text(json.dumps(results | {name: result}, indent=1, sort_keys=True) + "\n")
+            (folder / "result.json").write_text(json.dumps(result, indent=1, sort_keys=True) + "\n")
             print(name, json.dumps(result))
 
 

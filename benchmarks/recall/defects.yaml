@@ -1,4 +1,4 @@
-# Defects whose aimed scenario fails on Debian 12's package, and not on Debian 13's: see docs/reference/recall.md.
+# Defects whose aimed scenario fails on Debian 12's package, and not on Debian 13's: see docs/reference/defects.md.
 # `log` has patterns that must all occur in the lines of one node, from the sources that match `source`.
 patroni-overwrites-key:
   plan: patroni

@@ -3,21 +3,39 @@
 from __future__ import annotations
 
 import json
+import subprocess
 import sys
 
 import pytest
 
 from tools import release_check
-from tools.release_check import Check, Result, all_checks, outcomes_in, page
+from tools.release_check import Check, Result, all_checks, outcomes_in, summary
 
 JUNIT = """<testsuite><testcase name="a"/><testcase name="b"><skipped/></testcase>
 <testcase name="c"><failure message="FAIL: too late&#10;more"/></testcase><testcase name="c"/></testsuite>"""
+STATE = {name: getattr(release_check, name) for name in ("RESULTS", "EXPLANATIONS", "SUMMARY")}
 
 
 @pytest.fixture(autouse=True)
 def folders(tmp_path, monkeypatch):
-    for name, path in {"OUTPUT": tmp_path, "PAGES": tmp_path, "RESULTS": tmp_path / "results.jsonl"}.items():
-        monkeypatch.setattr(release_check, name, path)
+    """The folder of the results does not exist at first, as in a fresh clone."""
+    monkeypatch.setattr(release_check, "PAGES", tmp_path)
+    monkeypatch.setattr(release_check, "OUTPUT", tmp_path / "release")
+    for name, path in STATE.items():
+        monkeypatch.setattr(release_check, name, tmp_path / "release" / path.name)
+
+
+def test_git_ignores_the_record_of_a_check():
+    paths = list(map(str, STATE.values()))
+    done = subprocess.run(["git", "check-ignore", *paths], cwd=release_check.ROOT, capture_output=True, text=True)
+    assert done.stdout.splitlines() == paths
+
+
+def test_the_status_of_a_fresh_clone_is_that_nothing_has_run(monkeypatch, tmp_path):
+    monkeypatch.setattr(sys, "argv", ["release-check", "--status"])
+    assert release_check.main() == 1
+    assert "| not run |" in release_check.SUMMARY.read_text()
+    assert [path.name for path in tmp_path.iterdir()] == ["release"]
 
 
 def test_the_campaigns_have_200_episodes_and_distinct_seeds():
@@ -41,9 +59,9 @@ def test_a_missing_episode_is_broken():
     assert outcomes_in(check, 3) == {"web 0": "PASS", "web 1": "BROKEN: it has not run"}
 
 
-def test_a_first_failure_stays_on_the_page_after_it_was_fixed():
+def test_a_first_failure_stays_in_the_summary_after_it_was_fixed():
     results = [Result("hosts", "x", commit, "", 1, {"x": text}) for commit, text in (("c1", "bad"), ("c2", "PASS"))]
-    text = page([Check("hosts", "x", "")], results, {})
+    text = summary([Check("hosts", "x", "")], results, {})
     assert "| 1 of 1 | 1 other | c1 | 1 PASS | c2 |" in text and "| `x` | bad | **unexplained** | PASS on c2 |" in text
 
 
@@ -76,9 +94,9 @@ def test_a_name_that_selects_nothing_is_an_error(monkeypatch):
         release_check.main()
 
 
-def test_a_strict_run_fails_despite_an_explanation_and_repeats_the_failure(monkeypatch, tmp_path):
-    (tmp_path / "explanations.yaml").write_text("a: an earlier failure")
-    monkeypatch.setattr(release_check, "EXPLANATIONS", tmp_path / "explanations.yaml")
+def test_a_strict_run_fails_despite_an_explanation_and_repeats_the_failure(monkeypatch):
+    release_check.OUTPUT.mkdir()
+    release_check.EXPLANATIONS.write_text("a: an earlier failure")
     monkeypatch.setattr(release_check, "_git", lambda *arguments: "" if "status" in arguments else "abc")
     monkeypatch.setattr(sys, "argv", ["release-check", "--strict"])
     for command, status in (("false", 1), ("true", 0)):
