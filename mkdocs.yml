@@ -16,6 +16,7 @@ validation:
   anchors: warn
 nav:
   - Home: index.md
+  - Install: how-to/install.md
   - Tutorial: tutorial.md
   - Bring your cluster:
       - how-to/bring-a-cluster.md
@@ -46,6 +47,7 @@ nav:
       - how-to/fleet.md
   - Reference:
       - reference/commands.md
+      - reference/pytest-options.md
       - reference/api.md
       - reference/steps.md
       - reference/faults.md
@@ -61,11 +63,9 @@ nav:
       - reference/run-folder.md
       - reference/stability.md
       - reference/platforms.md
-      - reference/release-check.md
       - reference/driver-parity.md
       - reference/benchmarks.md
       - reference/defects.md
-      - reference/recall.md
       - "Report: a node joins": reference/upstream/joining.md
       - "Report: the clock is set back": reference/upstream/clock.md
       - reference/seeded-defects.md

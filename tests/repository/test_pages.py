@@ -29,7 +29,6 @@ from tools.reference import commands as command_reference
 DOCS = ROOT / "docs"
 TUTORIAL = (DOCS / "tutorial.md").read_text()
 EXTEND = (DOCS / "how-to" / "extend.md").read_text()
-INSTALLS = ("python3 -m venv ", ". .venv/bin/activate", "pip install ")
 #: Output that the tutorial shows, in order. These commands may fail.
 EXPECTED_OUTPUT = [
     ("fenceline doctor", "drivers that work: "),
@@ -127,8 +126,6 @@ def test_the_tutorial_works_from_start_to_finish(tmp_path, shell, monkeypatch, c
     expected = list(EXPECTED_OUTPUT)
     for line in commands(TUTORIAL):
         words = shlex.split(line)
-        if line.startswith(INSTALLS):
-            continue
         if words[0] == "cd":
             monkeypatch.chdir(words[1])
         elif line == "fenceline image build":

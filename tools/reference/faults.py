@@ -12,7 +12,6 @@ from fenceline.scenario.feature_checks import display_text
 from fenceline.scenario.step_requirements import injected_faults
 from fenceline.steps.faults import display_text as fault_display_text
 from fenceline.steps.faults import step_texts_of
-from tools.reference.fault_evidence import Examples, format_evidence, load
 from tools.reference.steps import load_steps
 
 _INTRODUCTION = """\
@@ -40,11 +39,7 @@ scheduled relative to an event: `200 ms after fencing starts: the power of the s
 In a step, NODE is the first node named and OTHER-NODE the second, so NODE is not always the parameter `node`.
 "The member with the connection to NODE" is the cluster node that runs the connection to that Pacemaker Remote node.
 
-"Confirmed on" quotes the observation from the latest recorded run with that driver, as `name value` pairs. Slashes
-separate the items of a list. A name that ends in `_bytes_s` is in bytes per second, and any other that ends in `_s`
-is in seconds. Most faults use the same code with every driver.
-Hardware faults need [virtual time](../explanation/virtual-time.md). For a BMC, `lamp` is the machine
-whose identification lamp lit up after `ipmitool chassis identify`, a harmless test of where the BMC's commands act.
+Most faults use the same code with every driver. Hardware faults need [virtual time](../explanation/virtual-time.md).
 
 The part of a section's title before the comma, in lower case, is the name of that family of faults in
 [chaos profiles](chaos-files.md#profile), which select the faults of a campaign.
@@ -72,7 +67,7 @@ def injecting_steps() -> dict[str, set[str]]:
     return by_fault
 
 
-def _entry(cls: type[Fault], steps: Iterable[str], examples: Examples) -> Iterator[str]:
+def _entry(cls: type[Fault], steps: Iterable[str]) -> Iterator[str]:
     """Yield the lines that describe one fault."""
     summary = " ".join((cls.__doc__ or "").split("\n\n")[0].split())
     yield from ("", f"### `{cls.name}`", "", summary.replace("``", "`"), "")
@@ -82,20 +77,16 @@ def _entry(cls: type[Fault], steps: Iterable[str], examples: Examples) -> Iterat
         yield f"- Parameter `{name}` ({status}): {help_of(cls, name)}".replace("*", r"\*").replace(r"`\*`", "`*`")
     yield from (f"- Inject: `{text}`" for text in sorted(steps))
     yield from (f"- Heal: `When {fault_display_text(cls, text, 'when')}`" for text in step_texts_of(cls, "heal_steps"))
-    for key, example in examples.items():
-        fault_name, driver = key.split()
-        if fault_name == cls.name:
-            yield f"- Confirmed on {driver} (kernel {example['kernel']}): `{format_evidence(example['evidence'])}`"
 
 
 def page(faults: Iterable[type[Fault]] | None = None) -> str:
     """Return the page as Markdown, for the given fault classes or for all installed ones."""
-    steps, examples = injecting_steps(), load()
+    steps = injecting_steps()
     lines = _INTRODUCTION.splitlines()
     for (title, injection, healing), members in families(faults).items():
         lines += ["", f"## {title}", "", f"Injected {injection}. Healing: {healing}."]
         for cls in members:
-            lines += _entry(cls, steps.get(cls.name, ()), examples)
+            lines += _entry(cls, steps.get(cls.name, ()))
     return "\n".join(lines) + "\n"
 
 

@@ -53,8 +53,6 @@ The headings use roles too. `service`, `lun` and `drbd` are the topology's first
 | N s longer | At most this much of a wait that the log shows is put down to the fault. The budget stays the same. The service is still required. |
 | N s longer if ROLE is fenced | The same, but only if that node is fenced meanwhile. |
 
-The reason "no quorum" also appears for keepalived and Heartbeat, which have none. There it means that no node is left.
-
 A reset by the node's own watchdog counts as a fencing. So when the SBD disks fail, a node both "can't be fenced" (by
 its peers) and "may be fenced" (by itself).
 

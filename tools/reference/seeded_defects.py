@@ -19,7 +19,7 @@ _INTRODUCTION = """\
 A scenario that allows a violation or has the tag `@known_bad` runs a cluster with a known defect. The table shows which
 [invariants](invariants.md) its runs violated, whether or not the scenario declares the violation as expected. A
 scenario with the tag `@control` is a similar one without the defect, and must pass. A violation in any
-other scenario is unexpected, and the [release check](release-check.md) explains it.
+other scenario is unexpected.
 
 Some invariants cover more than their names say, which is why they appear for clusters without fencing. "fence before
 takeover" is violated by any takeover from a node that had neither released the resource nor been fenced. "healthy
@@ -29,7 +29,7 @@ The topology is the one that the scenario starts from. The scenario may change i
 iSCSI, or to have no fencing. `kvm-ocfs2` runs containers, despite its name. In "Synced records are lost when the
 storage host loses power", the defect is a volatile write cache that confirms writes before they are on disk.
 
-`script/release-check` generates this page.
+`script/release-check features` generates this page, from runs of all scenarios in virtual time.
 
 | Defect | Topology | Invariants that catch it |
 |---|---|---|
