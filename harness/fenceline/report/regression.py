@@ -57,6 +57,7 @@ class Regression:
         before_s: The median of the builds before it. Each build counts with the mean of its runs.
         after: The same for the latest slow builds.
         phase: (name, seconds before, seconds after) for the phase that grew most, if one did.
+        phases: The same for every phase.
         changes: The differences between the first slow build and the last one that was measured before it.
         spans_upgrade: Whether it compares figures of Fenceline 1.0 with later ones.
     """
@@ -68,6 +69,7 @@ class Regression:
     phase: tuple[str, float, float] | None
     changes: tuple[Change, ...]
     spans_upgrade: bool = False
+    phases: tuple[tuple[str, float, float], ...] = ()
 
     def __str__(self) -> str:
         bound = "" if self.after.is_over else "≥ "
@@ -147,7 +149,9 @@ def _find(samples: list[_Sample], first_start: int) -> Regression | None:
     _, start, builds = min(steps, key=lambda step: step[0])
     before = [sample for sample in samples if sample.build in builds]
     first, recent = samples[start], samples[start:][-CONFIRMING_BUILDS:]
-    levels = ((name, _phase_level_s(before, name), _phase_level_s(recent, name)) for name in _phase_names(recent))
+    levels = tuple(
+        (name, _phase_level_s(before, name), _phase_level_s(recent, name)) for name in _phase_names([*recent, *before])
+    )
     phases = [phase for phase in levels if phase[2] > phase[1]]
     return Regression(
         since=first.build,
@@ -155,6 +159,7 @@ def _find(samples: list[_Sample], first_start: int) -> Regression | None:
         before_s=_level_s(before),
         after=Duration(_level_s(recent), all(run.failover and run.failover.is_over for run in _runs(recent))),
         phase=max(phases, key=lambda phase: phase[2] - phase[1], default=None),
+        phases=levels,
         changes=first.changes,
         spans_upgrade=len({run.is_from_1_0 for run in _runs([*before, *recent])}) > 1,
     )
