@@ -38,6 +38,7 @@ from fenceline.chaos.workers.process import worker_command
 from fenceline.cli.commands.chaos import reap_dead
 from fenceline.cli.commands.cluster import log_progress
 from fenceline.model.load import load_with_overrides
+from fenceline.model.private_files import private_folder
 from fenceline.report.stats import bootstrap
 
 _DEFECT_SCRIPT = Path(__file__).with_name("seeded_defects.sh").read_text()
@@ -101,7 +102,7 @@ def triggered_defects(outcome: Outcome) -> set[str]:
     """Return the defects that triggered in an episode, according to the console logs."""
     return {
         name
-        for console in Path(outcome.folder).glob("consoles/*.log")
+        for console in private_folder(Path(outcome.folder)).glob("consoles/*.log")
         for name in re.findall(r"planted: ([a-z-]+)", console.read_text(errors="replace"))
     }
 

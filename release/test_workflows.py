@@ -174,7 +174,7 @@ def test_a_snapshot_is_restored_in_real_time():
 def test_a_cluster_is_taken_down_while_it_starts():
     command = [FENCELINE, "cluster", "up", "haproxy-keepalived", "--name=early", "--driver=uml"]
     with subprocess.Popen(command) as process:
-        poll_until(HOST_CLOCK, lambda: any(Path().glob("reports/runs/*/consoles/*")), 300, "a machine to start")
+        poll_until(HOST_CLOCK, lambda: any(Path().glob(".fenceline/private/*/consoles/*")), 300, "a machine to start")
         assert "still coming up: stopped" in run(FENCELINE, "cluster", "down", "early")
         assert process.wait(120)
     poll_until(HOST_CLOCK, lambda: all(each.name != "early" for each in running_clusters()), 60, "its end")

@@ -77,6 +77,14 @@ def _no_image_is_built(monkeypatch):
     )
 
 
+@pytest.fixture(autouse=True, scope="session")
+def _own_private_store(tmp_path_factory):
+    """Keep the private files of the tests' runs out of the user's home."""
+    with pytest.MonkeyPatch.context() as patch:
+        patch.setenv("XDG_STATE_HOME", str(tmp_path_factory.mktemp("state")))
+        yield
+
+
 @pytest.fixture
 def web():
     """The topology web-iscsi, with the nodes rs-01, rs-02 and san-01 and the service web."""

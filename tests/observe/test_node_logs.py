@@ -13,7 +13,6 @@ import pytest
 
 from fenceline.attach.audit import AuditLog
 from fenceline.core.clock import SECOND
-from fenceline.core.masking import KnownSecrets
 from fenceline.guest import agent
 from fenceline.judge import judge
 from fenceline.model.event import DECISION_SOURCE, Event
@@ -286,7 +285,7 @@ def test_known_secrets_are_masked_in_lines_and_decisions(node_logs, events, tmp_
     (tmp_path / "config").mkdir()
     (tmp_path / "config/cib.xml").write_text('<nvpair name="password" value="Zq7x&amp;001"/>')
     audit = AuditLog(None)
-    events.mask = audit.masked
+    events.secrets = audit.secrets
     audit.add_secrets_in(tmp_path / "config")
     audit.add_secret("Zq7x002")
     failure = "Result of start operation for db on rs-02: error ("
@@ -330,7 +329,7 @@ def test_the_agent_reports_the_records_that_the_kernel_overwrote(monkeypatch, si
 
 
 def test_scheduler_inputs_are_private_and_masked_like_the_messages_of_events(node_logs, events, tmp_path):
-    events.mask = KnownSecrets(["Zq7x001"]).mask
+    events.secrets.add(["Zq7x001"])
     for number, content in enumerate((b"damaged Zq7x001", bz2.compress(b'<nvpair name="a" value="Zq7x001"/>'))):
         part = {"name": f"pe-input-{number}.bz2", "offset": 0, "content": base64.b64encode(content)}
         node_logs.add_file_part("rs-02", part)
@@ -361,7 +360,7 @@ def test_scheduler_inputs_are_private_and_masked_like_the_messages_of_events(nod
 )
 def test_the_exit_status_decides_whether_an_operation_succeeded(node_logs, events, web, action, result, has_succeeded):
     line = controld(f"Result of {action} operation for db on rs-02: {result}")
-    events.mask = KnownSecrets([action]).mask  # a secret may be an ordinary word
+    events.secrets.add([action])  # a secret may be an ordinary word
     node_logs.add_lines("rs-02", report(line), ARRIVED_NS)
     assert [event.has_succeeded for event in events.events()] == [has_succeeded]
     assert bool(re.search(web.stack.failure_log[1], line)) is (action == "monitor" and not has_succeeded)

@@ -24,21 +24,21 @@ class AuditLog:
     def __init__(self, path: Path | None) -> None:
         self.path = path
         self.entries: list[str] = []
-        self._secrets = KnownSecrets()
+        self.secrets = KnownSecrets()
         self._lock = threading.Lock()
 
     def add_secret(self, value: str) -> None:
         """Mask ``value`` from now on, wherever it appears."""
-        self._secrets.add([value])
+        self.secrets.add([value])
 
     def add_secrets_in(self, folder: Path) -> None:
         """Mask the secrets of the configuration files below ``folder``, which need not exist."""
         files = [path for path in sorted(folder.rglob("*")) if path.is_file() and ADOPTION_FOLDER not in path.parts]
-        self._secrets.add(Secrets((path.name, path.read_text(errors="replace")) for path in files).distinctive)
+        self.secrets.add(Secrets((path.name, path.read_text(errors="replace")) for path in files).distinctive)
 
     def masked(self, text: str) -> str:
         """Return ``text`` without secrets."""
-        return self._secrets.mask(text)
+        return self.secrets.mask(text)
 
     def record(self, machine: str, command: str, text: str | None = None) -> None:
         """Log a ``command`` with the input ``text``, before it is sent to ``machine``.

@@ -115,7 +115,7 @@ class AttachedCluster(Cluster):
         self._power_levels: dict[str, list[list[FenceDevice]]] | None = None
         self._device_entries: dict[int, tuple[PowerSwitch, FenceDevice]] = {}
         log.wait_for_evidence = self._wait_for_evidence
-        log.mask = audit.masked
+        log.secrets = audit.secrets
 
     def connect(self) -> None:
         """Log in to every machine.

@@ -19,12 +19,12 @@ from fenceline.bring_up.builder import MachinePlan, Secrets, make_folder, make_s
 from fenceline.bring_up.cached_disks import cached_result, keep_in_cache, not_provisioned
 from fenceline.bring_up.guests import Guests, changed_versions
 from fenceline.bring_up.snapshots import SavedState, Snapshot, configuration_hash
+from fenceline.bring_up.topology_secrets import topology_secrets
 from fenceline.cluster.agents import Agents
 from fenceline.cluster.cluster import Cluster
 from fenceline.cluster.cold_start import ColdStart
 from fenceline.core.disk_space import is_caused_by_full_disk
 from fenceline.core.errors import ClusterError, FencelineError, HostError, MachineError
-from fenceline.core.masking import KnownSecrets
 from fenceline.core.progress import Progress
 from fenceline.faults.base import FaultControl
 from fenceline.faults.provisioned import PROVISIONED
@@ -52,7 +52,7 @@ from fenceline.observe.append_client import AppendClient
 from fenceline.observe.capture import Capture
 from fenceline.observe.client import ClientObserver, RoutedClientObserver
 from fenceline.observe.host import HostObserver
-from fenceline.observe.log import EventLog, unmasked
+from fenceline.observe.log import EventLog
 from fenceline.observe.loop import ObserverLoop
 from fenceline.observe.register_clients import RegisterClients
 from fenceline.observe.wire import WireObserver
@@ -118,12 +118,13 @@ class ProvisionedCluster(Cluster):
         self.options = options or ClusterOptions()
         self._snapshot, self._saved = snapshot, snapshot.read_state() if snapshot else None
         self._result = cached_result(topology)
-        log.mask = KnownSecrets(self._result.user_secrets).mask if self._result else unmasked
         new_secret = bytes.fromhex(self._result.secret) if self._result else log.clock.random_bytes(32, "secrets")
         #: All keys and passwords derive from it.
         self.secret = self._saved.secret if self._saved else new_secret
         self._secrets = Secrets(self.secret)
         self.bmc_password = self._secrets.bmc_password
+        log.secrets = topology_secrets(topology)
+        log.secrets.add([self.bmc_password, self._secrets.storage])
         self.backend = PROVISIONED
         self.faults = FaultControl(self, self._prepare_for_change)
 
@@ -147,7 +148,7 @@ class ProvisionedCluster(Cluster):
         except FencelineError:
             if self._sessions and not self._saved:
                 self.progress("the cluster did not come up: saving the guests' logs before taking it down")
-                self.guest_logs.collect(self.consoles.parent / "logs")
+                self.guest_logs.collect((self.log.path or self.consoles).parent / "logs")
             self.down()
             raise
         except BaseException:

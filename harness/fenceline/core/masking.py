@@ -209,6 +209,15 @@ _SUBSTITUTE = re.compile(r"msk[0-9a-f]{5}(?:x[0-9a-f]{5})?")
 _VRRP_LENGTH = 8
 #: A shorter piece of an abbreviated secret cannot be distinguished from ordinary text.
 _MIN_REMAINS = 4
+#: Such a value cannot be told from a number or a keyword, so it is masked only where it is used as a secret.
+_INDISTINCT = re.compile(rf"(?i:{_SWITCH.pattern.removeprefix('(?i)')})|.{{0,2}}|\d{{3}}|\W+")
+#: What surrounds a word of its own, as opposed to a part of a name, a path or a number, or the name of a field.
+_WORD_START, _WORD_END = r"(?<![\w<./-])", r"(?![\w=/-]|\.\w)"
+#: A name, up to the value after it: ``name=``, ``name: `` or ``name ``.
+_LABEL = re.compile(rf"""(?<![\w.-])-*{_NAME}["']?(?:[ \t]*[=:][ \t]*|[ \t]+)["']?\Z""")
+#: Most of ``_PREFIXES`` end in an option or a secret's name. Trying them all at each "1" of a log would be slow.
+_MAY_PRECEDE_SECRET = re.compile(r"""(?i)(?:\s-[a-z]|\bby|\w:|(?:auth-pass|user)\s+\S+)[ \t]*["']?\Z""")
+_MAX_CONTEXT_LENGTH = 200
 #: pytest's diff of two long strings leaves out their common start and end, and puts no ellipsis there.
 _SHORTENED_DIFF = re.compile(r"Skipping \d+ identical (?:leading|trailing) characters")
 _DIFF_LINE = re.compile(r"^E?[ \t]*[-+ ] (?! *Skipping )(.*)", re.MULTILINE)
@@ -236,6 +245,15 @@ def is_secret(name: str, value: str | None = None) -> bool:
 
 def mask(text: str) -> str:
     """Return ``text`` for a person to read: secrets and substitutes are ``...``, and control characters are escaped."""
+    return printable(_without_named(text))
+
+
+def mask_command(text: str) -> str:
+    """Like ``mask``, for a command or a file. This also finds what only the context reveals, as in ``mysql -pWORD``."""
+    return printable(KnownSecrets().remove_from_file(text))
+
+
+def _without_named(text: str) -> str:
     # In a message, a colon after a value is punctuation.
     spans = [
         (start, end - text.endswith(":", start + 1, end))
@@ -243,7 +261,7 @@ def mask(text: str) -> str:
         if not _is_reference(text[start:end])
     ]
     text = _replace(text, dict.fromkeys(spans, "..."))
-    return printable(_SUBSTITUTE.sub("...", text))
+    return _SUBSTITUTE.sub("...", text)
 
 
 @contextmanager
@@ -263,7 +281,9 @@ def mask_error(error: BaseException, mask_text: Callable[[str], str]) -> None:
 
 
 def mask_value(value: Any, mask_text: Callable[[str], str]) -> Any:
-    """Return ``value`` with ``mask_text`` applied to it if it is a string, or to the strings in a list or tuple."""
+    """Return ``value`` with ``mask_text`` applied to it if it is a string, or to the strings in a collection."""
+    if type(value) is dict:
+        return {key: mask_value(item, mask_text) for key, item in value.items()}
     if type(value) in (list, tuple):
         return type(value)(mask_value(item, mask_text) for item in value)
     if isinstance(value, str) and (masked := mask_text(value)) != value:
@@ -376,26 +396,65 @@ class Secrets:
 
 
 class KnownSecrets:
-    """The real secrets of a running cluster, which are masked wherever they appear."""
+    """The real secrets of a running cluster. Each is masked as widely as is possible without damaging other text.
 
-    def __init__(self, values: Iterable[str] = ()) -> None:
-        self._values: list[str] = []
-        self.add(values)
+    A secret such as ``Zq7x-001`` is masked wherever it appears. A short or ordinary one, such as ``tiger``, is masked
+    as a word of its own. One that equals a ``public`` word, such as a node's name, or that looks like ``1`` or ``yes``,
+    is masked only where it is used as a secret.
+    """
 
-    def add(self, values: Iterable[str]) -> None:
+    def __init__(self, values: Iterable[str] = (), public: Iterable[str] = ()) -> None:
+        self.values: frozenset[str] = frozenset()
+        self.public: frozenset[str] = frozenset()
+        self._values: list[str] = []  # those that are masked anywhere
+        self._anywhere = self._words = self._in_context = re.compile("(?!)")
+        self.add(values, public)
+
+    def add(self, values: Iterable[str], public: Iterable[str] = ()) -> None:
         """Mask ``values`` from now on, however their special characters are escaped."""
-        self._values = sorted({*self._values, *filter(None, values)}, key=lambda value: (-len(value), value))
-        patterns = (re.sub(r"[^A-Za-z0-9]", _in_any_spelling, value) for value in self._values)
-        self._pattern = re.compile("|".join(patterns) or "(?!)")
+        known = self.values.union(filter(None, values)), self.public.union(public)
+        if known == (self.values, self.public):
+            return
+        self.values, self.public = known
+        public_text = "\n".join(self.public)
+        indistinct = {value for value in self.values if value in self.public or _INDISTINCT.fullmatch(value)}
+        words = {value for value in self.values - indistinct if _ORDINARY.fullmatch(value) or value in public_text}
+        self._values = sorted(self.values - indistinct - words)
+        self._anywhere = _any_spelling_of(self._values, "", "")
+        self._words = _any_spelling_of(words, _WORD_START, _WORD_END)
+        self._in_context = _any_spelling_of(indistinct | words, r"(?:(?<!\w)|(?<=-[A-Za-z]))", r"(?![\w-])")
 
     def mask(self, text: str) -> str:
-        """Return ``text`` without these secrets, and without those that ``mask`` recognises."""
-        spans = [match.span() for match in self._pattern.finditer(text)]
+        """Return ``remove(text)`` for a person to read: control characters are escaped."""
+        return printable(self.remove(text))
+
+    def remove(self, text: str) -> str:
+        """Return ``text`` with ``...`` for these secrets, and for those that the function ``mask`` recognises."""
+        return _without_named(self.remove_known(text))
+
+    def remove_known(self, text: str) -> str:
+        """Return ``text`` with ``...`` for these secrets only."""
+        spans = [match.span() for pattern in (self._anywhere, self._words) for match in pattern.finditer(text)]
+        spans += [match.span() for match in self._in_context.finditer(text) if _is_used_as_secret(match)]
         for gap in re.finditer(r" ?\[?\.\.\.\]?", text):  # pytest and textwrap may cut a text within a secret
             spans += self._remains_around(text, *gap.span())
         if _SHORTENED_DIFF.search(text):
             spans += self._pieces_in_diff(text)
-        return mask(_replace(text, dict.fromkeys(spans, "...")))
+        return _replace(text, dict.fromkeys(spans, "..."))
+
+    def remove_from_title(self, text: str) -> str:
+        """Like ``remove``, but ordinary words stay."""
+        return _without_named(self._anywhere.sub("...", text))
+
+    def remove_from_file(self, text: str, name: str = "text.html") -> str:
+        """Like ``remove``, for a command or the file ``name``, in which ``Secrets`` finds further ones."""
+        text = self.remove_known(text)
+        return _without_named(Secrets([(name, text)]).substitute(text))
+
+    def learn_and_remove(self, command: str) -> str:
+        """Do ``remove_from_file``, and mask the secrets of ``command`` from now on, because a node may repeat them."""
+        self.add(Secrets([("text.html", command)]).values)
+        return self.remove_from_file(command)
 
     def _pieces_in_diff(self, text: str) -> Iterator[Span]:
         """Yield every piece of a secret in the lines of a diff. Elsewhere a piece may be the name of a node."""
@@ -411,6 +470,24 @@ class KnownSecrets:
                     yield start - length, end
                 if text.startswith(value[-length:], end):
                     yield start, end + length
+
+
+def _any_spelling_of(values: Collection[str], before: str, after: str) -> re.Pattern[str]:
+    longest_first = sorted(values, key=lambda value: (-len(value), value))
+    choices = "|".join(re.sub(r"[^A-Za-z0-9]", _in_any_spelling, value) for value in longest_first)
+    return re.compile(f"{before}(?:{choices}){after}" if choices else "(?!)")
+
+
+def _is_used_as_secret(match: re.Match[str]) -> bool:
+    """Return whether ``match`` follows the name of a secret, or stands where a command takes a password."""
+    before = match.string[max(0, match.start() - _MAX_CONTEXT_LENGTH) : match.start()].rpartition("\n")[2]
+    label = _LABEL.search(before[-100:])
+    if label and is_secret(label["name"]) and not label["name"].lower().endswith("token"):  # Corosync's is no secret
+        return True
+    if not _MAY_PRECEDE_SECRET.search(before):
+        return False
+    start = before.rstrip("\"'")
+    return any(found.end() == len(start) for pattern in _PREFIXES for found in pattern.finditer(before + match[0]))
 
 
 def _in_any_spelling(match: re.Match[str]) -> str:

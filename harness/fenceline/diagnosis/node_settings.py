@@ -8,7 +8,8 @@ from collections import defaultdict
 from dataclasses import dataclass
 from pathlib import Path, PurePosixPath
 
-from fenceline.model.node_logs import LIVE, SETTINGS_FILE
+from fenceline.model.node_logs import LIVE
+from fenceline.model.private_files import SETTINGS_FILE, private_folder
 from fenceline.model.run_folder import read_run_file
 
 _MAX_LINE_LENGTH = 160
@@ -39,9 +40,10 @@ class NodeSettings:
 
     def __init__(self, folder: Path, nodes: tuple[str, ...]) -> None:
         self._settings: list[Setting] = []
+        private = private_folder(folder)
         for node in nodes:
             with contextlib.suppress(OSError):
-                self._add(node, read_run_file(folder, f"logs/{node}/{SETTINGS_FILE}").decode(errors="replace"))
+                self._add(node, read_run_file(private, f"logs/{node}/{SETTINGS_FILE}").decode(errors="replace"))
         self._settings.sort(key=lambda setting: setting.path != LIVE)
 
     def _add(self, node: str, content: str) -> None:

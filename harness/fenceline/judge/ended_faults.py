@@ -48,12 +48,12 @@ def judge_ended_faults(history: History, tally: Tally) -> None:
     """Add BROKEN to ``tally`` for each fault that the healing of another one has ended."""
     records = {record.begin.id: record for record in fault_records(history)}
     healings = {
-        healed.id: Span(healed.t_ns - to_ns(healed.seconds) - _ROUNDING_NS, healed.t_ns)
+        healed.id: Span(healed.t_ns - to_ns(healed.seconds or 0.0) - _ROUNDING_NS, healed.t_ns)
         for healed in history.of(FaultHealed)
     }
-    # The log does not say when these healings began: those that failed, and those of earlier versions.
+    # The log does not say when these healings began.
     untimed = {stage.id for stage in history.of(FaultUnhealed)}
-    untimed |= {healed.id for healed in history.of(FaultHealed) if "seconds" not in healed.data}
+    untimed |= {healed.id for healed in history.of(FaultHealed) if healed.seconds is None}
     for fault_id, record in records.items():
         if record.confirmed_ns is None or fault_id in untimed or record.begin.once or record.begin.is_manual:
             continue

@@ -130,7 +130,6 @@ def load_run(folder: Path | str) -> tuple[list[Event], Topology]:
     """
     folder = Path(folder)
     check_hashes(folder)
-    topology = load_run_topology(folder)
     text = read_run_file(folder, "events.jsonl", MAX_EVENT_LOG_BYTES)
     lines = text.split(b"\n")
     events = []
@@ -149,7 +148,7 @@ def load_run(folder: Path | str) -> tuple[list[Event], Topology]:
                 f"{folder / 'events.jsonl'}: the log has version {begin.version}, and this Fenceline reads version "
                 f"{LOG_VERSION}: use the Fenceline that wrote it, or run the scenario again"
             )
-    return events, topology
+    return events, load_run_topology(folder, events)
 
 
 def judge_folder(folder: Path | str) -> Judgement:

@@ -136,7 +136,7 @@ class Supervisor:
         self.run.begin(self.topology, {"python": sys.version.split()[0]})
         try:
             self._cluster = self._make_cluster(
-                self.topology, self.log, self.run.folder / "consoles", self.spec, self._pipe.progress
+                self.topology, self.log, self.run.consoles, self.spec, self._pipe.progress
             )
             self._cluster.up()
             self.run.start_captures(self._cluster)

@@ -916,9 +916,9 @@ class FaultUnconfirmed(FaultStage):
 
 @event_type("fault.healed")
 class FaultHealed(FaultStage):
-    """The healing was confirmed. It began ``seconds`` earlier."""
+    """The healing was confirmed. It began ``seconds`` earlier, which is unknown for a person's own change."""
 
-    seconds: float = 0.0
+    seconds: float | None = None
 
 
 @event_type("fault.unhealed")

@@ -18,6 +18,7 @@ from fenceline.core.spelling import similar_words
 from fenceline.core.trust import ALLOW_EXECUTABLE, ALLOW_PATH, NAMED_TOPOLOGIES
 from fenceline.model.declared_daemons import declare_folder
 from fenceline.model.documents import read_mapping
+from fenceline.model.event import Event
 from fenceline.model.guest import resolve_guest_paths
 from fenceline.model.host_access import (
     executable_fields,
@@ -37,7 +38,7 @@ from fenceline.model.provision_cache import (
     with_default_memory,
 )
 from fenceline.model.provisioned_services import describe_cluster
-from fenceline.model.run_folder import run_file
+from fenceline.model.run_folder import run_file, upgraded_topology
 from fenceline.model.topology import Topology
 from fenceline.model.topology_errors import topology_errors_text
 from fenceline.model.topology_fields import TopologyFields
@@ -121,19 +122,27 @@ def load_topology(name: str, project_folders: Sequence[Path] = ()) -> Topology:
     return load_with_overrides(name, project_folders, None, "")
 
 
-def load_run_topology(folder: Path) -> Topology:
-    """Return the topology of the run in ``folder``, for judging and reports. No other file is read.
+def load_run_topology(folder: Path, events: list[Event] | None = None, with_secrets: bool = False) -> Topology:
+    """Return the topology of the run in ``folder``, for judging and reports. See ``read_run_topology``.
 
     Its host paths and executable fields are not checked: see ``check_paths`` and ``check_executable`` before using one.
+    """
+    path = folder / "topology.yaml"
+    return parse_topology(read_run_topology(folder, events, with_secrets), str(path), path)
+
+
+def read_run_topology(folder: Path, events: list[Event] | None = None, with_secrets: bool = False) -> dict[str, Any]:
+    """Return the unvalidated topology of the run in ``folder`` in today's format, and convert the run's ``events``.
 
     Raises:
         TopologyError: If the file is missing, leads out of the folder, or is not a topology.
+        FormatError, MissingSecretError: See ``upgraded_topology``.
     """
     try:
         path = run_file(folder, "topology.yaml")
     except OSError as error:
         raise TopologyError(f"{error.filename}: {error.strerror}") from error
-    return parse_topology(read_topology_file(path), str(path), path)
+    return upgraded_topology(folder, read_topology_file(path), events or [], with_secrets)
 
 
 def read_topology_file(path: Path) -> dict[str, Any]:

@@ -14,18 +14,12 @@ from pathlib import Path
 
 from fenceline.model.documents import regular_file
 from fenceline.model.event import Event, LoggedLine, events_of
+from fenceline.model.load import read_run_topology
 from fenceline.model.log_format import LEVELS
 from fenceline.model.run_folder import MAX_EVENT_LOG_BYTES, run_file
 
 #: The file to which lines are written during a run, and the file that replaces it at the end.
 OPEN_FILE, FILE = "logs.jsonl", "logs.jsonl.gz"
-#: The subfolder of a run folder for the cluster's own files, such as the CIB and the scheduler's inputs.
-CLUSTER_FOLDER = "cluster"
-#: The file in logs/NODE with the lines of that node's configuration, each as "PATH:TEXT".
-SETTINGS_FILE = "settings.txt"
-#: Patterns for the parts of a run folder that may have secrets which Fenceline does not know. Only their owner can read
-#: them, and neither Allure nor the generated CI files get them.
-PRIVATE_FILES = (f"{CLUSTER_FOLDER}/**", "captures/**", "consoles/**", SETTINGS_FILE)
 #: The PATH of a setting that the running software reported.
 LIVE = "live"
 MAX_LINES, _MAX_LINE_BYTES = 500_000, 16 * 1024
@@ -51,6 +45,8 @@ def load_node_logs(folder: Path, events: Iterable[Event] = ()) -> list[LoggedLin
                     saved.append(Event.from_json(line.decode()))
         except (ValueError, EOFError, zlib.error, gzip.BadGzipFile) as error:
             raise ValueError(f"{path} is damaged: {error}") from error
+        if (folder / "topology.yaml").exists():
+            read_run_topology(folder, saved)
         if line and saved:
             note = "the rest of the log is incomplete or too long, and was not read"
             saved.append(LoggedLine(t_ns=saved[-1].t_ns, source="fenceline", level="warning", line=note))

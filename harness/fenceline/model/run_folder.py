@@ -18,6 +18,10 @@ from pydantic import BaseModel, ConfigDict, Field, ValidationError
 from fenceline.core.errors import FencelineError
 from fenceline.core.paths import UnsafePathError, UnusablePathError, confined, replace_file
 from fenceline.model.documents import MAX_DOCUMENT_BYTES, errors_text, parse_json, regular_file
+from fenceline.model.event import Event
+from fenceline.model.run_migration import RUNS
+from fenceline.model.saved_secrets import reveal
+from fenceline.model.stored_data import FORMAT_KEY, Document, FormatError
 
 MAX_EVENT_LOG_BYTES = 2 * 2**30
 #: In the event ``scenario.end``, this shows that run.json had hashes.
@@ -49,7 +53,7 @@ class _TopologyReference(BaseModel):
 
 
 class _Facts(BaseModel):
-    """The types of the keys of run.json. Older runs lack some keys."""
+    """The types of the keys of run.json. A run writes some of them only if they apply, or when it ends."""
 
     model_config = ConfigDict(strict=True)
 
@@ -114,7 +118,7 @@ def reporting_bad_events(folder: Path | str) -> Iterator[None]:
     """
     try:
         yield
-    except AlteredRunError:
+    except (AlteredRunError, FormatError):
         raise
     except (LookupError, TypeError, ValueError, AttributeError, ArithmeticError) as error:
         raise BadEventError(
@@ -124,19 +128,36 @@ def reporting_bad_events(folder: Path | str) -> Iterator[None]:
         ) from error
 
 
-def read_run_facts(folder: Path) -> dict[str, Any]:
+def read_run_facts(folder: Path, with_secrets: bool = False) -> dict[str, Any]:
     """Return the mapping in the run.json of ``folder``. Each known key that is present has its proper type.
 
     Raises:
         OSError: See ``read_run_file``.
-        ValueError: If the file is not JSON, or a key has the wrong type.
+        ValueError: If the file is not JSON, a key has the wrong type, or the run has a newer format.
+        MissingSecretError: If they are wanted ``with_secrets``, for a replay, and those are not on this host.
     """
     facts: dict[str, Any] = parse_json(read_run_file(folder, "run.json"))
     try:
         _Facts.model_validate(facts)
     except ValidationError as error:
         raise ValueError(errors_text(str(folder / "run.json"), error)) from error
-    return facts
+    stamp = {FORMAT_KEY: facts.pop(FORMAT_KEY)} if FORMAT_KEY in facts else {}
+    facts = RUNS.upgraded(stamp | {"facts": facts}, str(folder / "run.json"), [], with_secrets)["facts"]
+    return reveal(facts, folder) if with_secrets else facts
+
+
+def upgraded_topology(folder: Path, topology: Document, events: list[Event], with_secrets: bool) -> Document:
+    """Return the unvalidated ``topology`` of the run in ``folder`` in today's format, and convert its ``events``.
+
+    Raises:
+        FormatError: If the run has a newer format.
+        MissingSecretError: See ``read_run_facts``.
+    """
+    stamp = {}
+    with suppress(OSError, ValueError, LookupError, TypeError):  # a log can be judged without its run.json
+        stamp[FORMAT_KEY] = parse_json(read_run_file(folder, "run.json"))[FORMAT_KEY]
+    topology = RUNS.upgraded(stamp | {"topology": topology}, str(folder), events, with_secrets)["topology"]
+    return reveal(topology, folder) if with_secrets else topology
 
 
 def run_hashes(folder: Path) -> dict[str, str]:
@@ -165,6 +186,8 @@ def check_hashes(folder: Path) -> None:
     """
     try:
         saved = read_run_facts(folder).get("sha256")
+    except FormatError:
+        raise
     except (OSError, ValueError):
         saved = None
     if saved is None:

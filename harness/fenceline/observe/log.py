@@ -15,22 +15,15 @@ from typing import Any, Protocol
 from fenceline.core.clock import HOST_CLOCK, Clock
 from fenceline.core.errors import Timeout
 from fenceline.core.interrupts import waiting
-from fenceline.core.masking import mask_value
+from fenceline.core.masking import KnownSecrets
 from fenceline.core.wait import Deadline
 from fenceline.model.event import NOW, E, Event, HarnessFailure, LoggedLine
+from fenceline.model.event_masking import masked_event
+from fenceline.model.saved_secrets import masked
 from fenceline.observe.log_file import LogFile
 
 Predicate = Callable[[Event], bool]
 Listener = Callable[[Event], None]
-#: The fields of events that may quote a node. The judge decides by the others.
-_MESSAGE_FIELDS = frozenset(
-    ("change", "command", "error", "evidence", "failures", "line", "problem", "problems", "reason", "cleaned")
-)
-
-
-def unmasked(text: str) -> str:
-    """The ``mask`` of a cluster without real secrets: Fenceline has generated them, or ``adopt`` has replaced them."""
-    return text
 
 
 class NodeLogSink(Protocol):
@@ -69,8 +62,10 @@ class EventLog:
         self.path: Path | None = None
         #: Where the nodes' own logs go during this segment. They are discarded while this is None.
         self.node_logs: NodeLogSink | None = None
-        #: Removes secrets from the text of a node. ``emit`` applies it to the messages in each event.
-        self.mask: Callable[[str], str] = unmasked
+        #: The secrets of the cluster and the scenario. ``emit`` masks them in each event.
+        self.secrets = KnownSecrets()
+        #: Takes the secrets out of a fault's parameters. A run replaces it, to keep the originals for a replay.
+        self.hide: Callable[[Any], Any] = masked
         self._changed = threading.Condition()
         self._events: list[Event] = []
         self._segment = 0
@@ -102,7 +97,7 @@ class EventLog:
 
         A write error gives the run the verdict BROKEN and ends the file. Later events are kept in memory only.
         """
-        event = self._masked(event)
+        event = self._without_secrets(event)
         with self._changed:
             for stored in self._events_to_store(event):
                 self._append(stored)
@@ -113,11 +108,12 @@ class EventLog:
             except Exception as error:  # the listener's bug must not stop the observer
                 self._record_broken(f"a listener of the event log failed at {event.kind}: {error!r}")
 
-    def _masked(self, event: Event) -> Event:
-        if self.mask is unmasked or not (fields := _MESSAGE_FIELDS.intersection(event.data)):
-            return event
-        data = event.data | {name: mask_value(event.data[name], self.mask) for name in fields}
-        return Event(event.t_ns, event.source, event.node, event.kind, data, event.late_ns)
+    def mask(self, text: str) -> str:
+        """Return the text of a node or of an error without secrets."""
+        return self.secrets.remove(text)
+
+    def _without_secrets(self, event: Event) -> Event:
+        return masked_event(event, self.secrets, self.hide)
 
     def _events_to_store(self, event: Event) -> Iterable[Event]:
         """Return the events to store when ``event`` arrives. Subclasses may hold events back."""

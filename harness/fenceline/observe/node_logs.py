@@ -18,8 +18,9 @@ from fenceline.core.clock import SECOND
 from fenceline.core.paths import create_file, replace_file
 from fenceline.model.event import DECISION_SOURCE, Event, LoggedLine
 from fenceline.model.log_format import SYSTEM_LOGS, LogFormat
-from fenceline.model.node_logs import CLUSTER_FOLDER, FILE, OPEN_FILE
-from fenceline.observe.log import EventLog, unmasked
+from fenceline.model.node_logs import FILE, OPEN_FILE
+from fenceline.model.private_files import CLUSTER_FOLDER, private_folder
+from fenceline.observe.log import EventLog
 
 _MAX_FILES_BYTES, _MAX_UNPACKED_BYTES = 64 * 2**20, 16 * 2**20
 #: Enough for a line that the agent has cut, with its note.
@@ -56,6 +57,13 @@ class _Stream:
         return False
 
 
+class _Lines(EventLog):
+    """A log that keeps its lines as they are given."""
+
+    def _without_secrets(self, event: Event) -> Event:
+        return event
+
+
 class NodeLogs:
     """The logs of all nodes during the run in ``folder``. Decisions go to ``events``, the run's event log.
 
@@ -70,7 +78,7 @@ class NodeLogs:
     """
 
     def __init__(self, folder: Path, log_format: LogFormat, events: EventLog) -> None:
-        self.lines, self._saved = EventLog(None, events.clock), EventLog(folder / OPEN_FILE, events.clock)
+        self.lines, self._saved = _Lines(None, events.clock), _Lines(folder / OPEN_FILE, events.clock)
         self._folder, self._format, self._events = folder, log_format, events
         self.markers: dict[str, bool] = {}
         self.unproven: dict[str, str] = {}
@@ -81,6 +89,8 @@ class NodeLogs:
         self._streams: dict[tuple[str, str, str], _Stream] = {}  # by (node, file, level or "decision")
         self._files: list[tuple[str, str, bytearray]] = []  # (node, name, content)
         self._files_bytes = 0
+        self._first_dropped_files: dict[str, str] = {}  # by node
+        self._masked_lines: dict[str, str] = {}
 
     def add_lines(self, node: str, report: dict[str, Any], arrived_ns: int) -> None:
         """Add the lines of an agent's ``log.lines`` report.
@@ -96,7 +106,8 @@ class NodeLogs:
             raise ValueError(f"lines of an unknown file: {file[:80]!r}")
         min_age_s, max_age_s = (min(max(float(age), 0.0), _DAY_S) for age in report["age_s"])
         for text in str(report["text"]).split("\n"):
-            line = self._format.parse(file, text[:_MAX_LINE_LENGTH])
+            is_cut = len(text) > _MAX_LINE_LENGTH
+            line = self._format.parse(file, f"{text[:_MAX_LINE_LENGTH]}... [fenceline: cut]" if is_cut else text)
             if line.message in self.markers:
                 self.markers[line.message] = True
                 continue
@@ -164,7 +175,10 @@ class NodeLogs:
         name, content = str(report["name"]), base64.b64decode(report["content"])
         self._files_bytes += len(content) + 1024  # empty files are not free either
         is_named = any(re.fullmatch(pattern, name) for pattern in self._format.saved_files.values())
-        if not is_named or self._files_bytes > _MAX_FILES_BYTES:
+        if not is_named:
+            return
+        if self._files_bytes > _MAX_FILES_BYTES:
+            self._first_dropped_files.setdefault(node, name)
             return
         if report["offset"] == 0:
             self._files.append((node, name, bytearray()))
@@ -191,6 +205,9 @@ class NodeLogs:
             self._is_closed = True
         for note in self.drop_notes():
             self._saved.emit(self.lines.add(note))
+        for node, name in self._first_dropped_files.items():
+            text = f"[fenceline: cut] {name} and later files were not saved: the limit is {_MAX_FILES_BYTES >> 20} MiB"
+            self._saved.add(LoggedLine(source="fenceline", node=node, level="warning", line=text))
         self._saved.close()
         with contextlib.suppress(OSError):
             replace_file(self._folder / FILE, gzip.compress((self._folder / OPEN_FILE).read_bytes(), 6, mtime=0))
@@ -202,14 +219,15 @@ class NodeLogs:
                 prefix = f"{counts[node, name]}-" if counts[node, name] > 1 else ""
                 with contextlib.suppress(OSError):  # a node may lose its power while it writes the file
                     path = f"{CLUSTER_FOLDER}/{node}/{prefix}{name}"
-                    create_file(self._folder, path, self._masked_file(name, bytes(content)), 0o600)
+                    create_file(private_folder(self._folder), path, self._masked_file(name, bytes(content)), 0o600)
 
     def _masked_file(self, name: str, content: bytes) -> bytes:
-        if self._events.mask is unmasked:
-            return content
         if name.endswith(".bz2"):
             return bz2.compress(self._masked_file("", bz2.BZ2Decompressor().decompress(content, _MAX_UNPACKED_BYTES)))
-        return self._events.mask(content.decode(errors="replace")).encode()
+        # The files of a run have most of their lines in common.
+        lines = content.decode(errors="replace").splitlines(keepends=True)
+        self._masked_lines |= {line: self._events.mask(line) for line in set(lines) - self._masked_lines.keys()}
+        return "".join(self._masked_lines[line] for line in lines).encode()
 
 
 def _matching_begin(begun: list[Event], end: dict[str, str]) -> Event | None:

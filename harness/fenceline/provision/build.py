@@ -7,7 +7,6 @@ from __future__ import annotations
 
 import contextlib
 import dataclasses
-import json
 import os
 import re
 import secrets
@@ -27,7 +26,6 @@ from fenceline.bring_up.on_demand import ProvisionError
 from fenceline.core import lock
 from fenceline.core.cache import file_sizes
 from fenceline.core.errors import HostError, MachineError, Timeout
-from fenceline.core.masking import KnownSecrets
 from fenceline.core.paths import create_file
 from fenceline.core.places import documentation
 from fenceline.core.progress import Progress
@@ -164,8 +162,6 @@ class _Draft:
             free_zeros(root_disk(self._folder, node))
         for name, text in found.files.items():
             create_file(self._folder, name, text, 0o600)
-        # A vault may also hold names, such as that of a service. Every run shows those in its topology.
-        self._secrets -= {*cluster.topology.nodes, *re.findall(r"[\w./-]+", json.dumps(found.description))}
         result = ProvisionResult(
             build=secrets.token_hex(4),
             description=found.description,
@@ -248,7 +244,7 @@ class _Draft:
         cluster, provision = self._cluster, self._provision
         inputs, self._search_paths = file_hashes(input_files(provision)), search_paths(provision)
         self._secrets |= vault_values(provision, self._search_paths, cluster.folder)
-        cluster.log.mask = KnownSecrets(self._secrets).mask
+        cluster.log.secrets.add(self._secrets)
         gateway.allow(provision.hosts)
         self._progress(f"running {provision.program}; log: {self._log}")
         self._not_tested += Runner(cluster, self._log, self._progress).run()

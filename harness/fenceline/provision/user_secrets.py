@@ -21,11 +21,12 @@ from fenceline.core.paths import create_file
 from fenceline.core.places import cache_dir
 from fenceline.model.provision import Provision
 from fenceline.model.provision_cache import input_files
+from fenceline.model.saved_secrets import secrets_in
 
 #: An encrypted file or ``!vault`` value (Ansible's documentation, "Format of files encrypted with Ansible Vault").
 _CIPHERTEXT = re.compile(rb"\$ANSIBLE_VAULT;[\d.]+;\S+(?:\s+[0-9a-f]+(?=\s|\Z))+")
-#: A shorter value, such as a port or "yes", would match much ordinary text.
-_MIN_LENGTH = 6
+#: The lines of a YAML file that hold no value.
+_STRUCTURE = re.compile(r"\W*|(- )?[\w.-]+:( [|>]-?)?")
 _MAX_FILE_BYTES, _TIMEOUT_S = 16 * 2**20, 600
 _PRINT_SETTINGS = f"{print_files('ini', 'env', 'json', 'toml', 'xml', 'properties')} | head -c {_MAX_FILE_BYTES}"
 
@@ -34,7 +35,7 @@ def vault_values(provision: Provision, search_paths: Iterable[str], scratch: Pat
     """Return each line of each value that the playbook can decrypt. ``scratch`` is a folder for the plain text."""
     tops = {(provision.working_folder / path).resolve() for path in search_paths}
     hidden = set(provision.working_folder.glob(".*")) - {cache_dir()}  # the input files leave such folders out
-    tops |= {path for path in hidden if path.name != ".git" and not (path / "pyvenv.cfg").exists()}
+    tops |= {path for path in hidden if path.name not in (".git", ".fenceline") and not (path / "pyvenv.cfg").exists()}
     files = {*input_files(provision).values(), *(file for top in tops for file in (top, *top.rglob("*")))}
     ciphertexts = {
         b"\n".join(match.split())
@@ -43,7 +44,8 @@ def vault_values(provision: Provision, search_paths: Iterable[str], scratch: Pat
         for match in _CIPHERTEXT.findall(file.read_bytes())
     }
     values = (value for text in _decrypted(provision, ciphertexts, scratch) for value in _values_in(text))
-    return {line for value in values for line in map(str.strip, value.splitlines()) if len(line) >= _MIN_LENGTH}
+    lines = (line.strip() for value in values for line in value.splitlines())
+    return {line for line in lines if not _STRUCTURE.fullmatch(line)}
 
 
 def _decrypted(provision: Provision, ciphertexts: Iterable[bytes], scratch: Path) -> Iterator[str]:
@@ -86,4 +88,5 @@ def configured_secrets(cluster: ProvisionedCluster, cluster_files: Mapping[str, 
         output = cluster.session(node).run(_PRINT_SETTINGS, _TIMEOUT_S, check=False).out
         for path, _, text in (line.partition(":") for line in output.splitlines()):
             files[node + path] += f"{text}\n"
-    return Secrets(files.items()).distinctive
+    named = secrets_in({"variables": cluster.topology.provision.variables})
+    return Secrets(files.items()).distinctive | named.values

@@ -29,6 +29,7 @@ from fenceline.model.run_folder import (
     read_run_file,
     run_file,
 )
+from fenceline.model.stored_data import FormatError
 from fenceline.model.topology import Topology
 from fenceline.report.explanation.commands import pytest_options
 from fenceline.scenario.options import FEATURES_INI
@@ -60,13 +61,14 @@ def load_saved(folder: Path) -> SavedRun:
 
     Raises:
         AlteredRunError: If it does not match its hashes.
+        MissingSecretError: If it was started with a secret that is not on this host.
         NotReplayableError: If it is not a reproducible run in virtual time.
     """
     try:
         check_hashes(folder)
-        facts = read_run_facts(folder)
+        facts = read_run_facts(folder, with_secrets=True)
         lines = tuple(repeatable_lines(read_run_file(folder, "events.jsonl", MAX_EVENT_LOG_BYTES).decode()))
-    except AlteredRunError:
+    except (AlteredRunError, FormatError):
         raise
     except (OSError, ValueError) as error:
         raise NotReplayableError(f"{folder}: no saved run: {getattr(error, 'strerror', None) or error}") from error
@@ -81,11 +83,6 @@ def load_saved(folder: Path) -> SavedRun:
             f"{folder}: it reused the cluster of earlier episodes (--keep): run its schedule with `fenceline chaos "
             "replay`"
         )
-    if "code" not in facts:  # the hash of Fenceline's source code
-        raise NotReplayableError(
-            f"{folder}: it comes from an older version of Fenceline, which did not record its code: run the scenario "
-            "again"
-        )
     return saved
 
 
@@ -94,10 +91,11 @@ def check_trust(saved: SavedRun, project: Project) -> None:
 
     Raises:
         ProjectError: If the run folder itself would be the project.
+        MissingSecretError: If the secrets of its topology are not on this host.
         TopologyError: If its topology has a field with code to run, or an image path, that the user has not allowed.
     """
     project.check_outside(saved.folder)
-    topology, file = load_run_topology(saved.folder), saved.folder / "topology.yaml"
+    topology, file = load_run_topology(saved.folder, with_secrets=True), saved.folder / "topology.yaml"
     check_executable(topology, file, project.topologies, str(file))
     # stack.config and the resources' files are not checked: a replay always takes them from the project's topology.
     check_paths(image_paths(topology), named_folders(saved.folder, project.topologies), str(file))
@@ -128,8 +126,8 @@ def differences(saved: SavedRun, topology: Topology, progress: Callable[[str], N
         for name, remedy in remedies.items()
         if recorded.get(name) != current[name]
     ]
-    then, here = saved.facts.get("packages"), fingerprint["packages"]
-    if then and then != here:  # a run of version 0.2 has no packages, and differs in its code
+    then, here = saved.facts.get("packages", {}), fingerprint["packages"]
+    if then != here:
         changes = ", ".join(
             f"{name} (then {then.get(name, 'absent')}, here {here.get(name, 'absent')})"
             for name in sorted({*then, *here})
@@ -155,7 +153,7 @@ def changed_files(saved: SavedRun, project: Project) -> list[str]:
 
 
 def _versions(facts: dict[str, Any]) -> dict[str, str]:
-    return {"code": facts["code"], **(facts.get("versions") or {})}
+    return {"code": facts.get("code", "unknown"), **(facts.get("versions") or {})}
 
 
 def run_again(

@@ -16,7 +16,6 @@ import allure_commons
 from allure_commons.types import AttachmentType
 
 from fenceline.model.event import Append, DiskWrite, Event, Reply
-from fenceline.model.node_logs import PRIVATE_FILES
 from fenceline.model.verdict import Judgement, Verdict
 from fenceline.report.pages import phases_html, results_html
 
@@ -184,6 +183,4 @@ def _attach_file(
 
 
 def _log_files(folder: Path) -> Iterator[Path]:
-    yield from sorted(
-        path for path in (folder / "logs").rglob("*") if path.is_file() and path.name not in PRIVATE_FILES
-    )
+    yield from sorted(path for path in (folder / "logs").rglob("*") if path.is_file())

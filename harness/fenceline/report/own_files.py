@@ -1,14 +1,14 @@
-"""Deletes the files that Fenceline wrote into the folder of a run or a campaign. Whatever else is there stays."""
+"""Deletes the files that Fenceline wrote for a run or a campaign, also the private ones. All others stay."""
 
 from __future__ import annotations
 
 import contextlib
 import re
-from collections.abc import Callable, Iterator
+from collections.abc import Callable
 from pathlib import Path
 
 from fenceline.model.load import TopologyError, load_run_topology
-from fenceline.model.node_logs import CLUSTER_FOLDER
+from fenceline.model.private_files import CLUSTER_FOLDER, POINTER_FILE, SECRETS_FILE, private_folder
 from fenceline.model.run_folder import NAME_FILE, original_name
 
 #: See docs/reference/run-folder.md. A shrunk ``found.feature`` is meant to be edited, and so is not among them.
@@ -17,6 +17,8 @@ _FILES = (
     r"report\.html|timeline\.(svg|png)|trace\.json\.gz|junit\.xml|soak\.csv|campaign\.(lock|sqlite(-journal)?)",
     r"allure-results/([0-9a-f-]{32,}-\w+\.\w+|(categories|executor)\.json|environment\.(properties|xml))",
 )
+#: In a private folder: the files of an earlier release as it wrote them, before their secrets were masked.
+ORIGINALS = "originals"
 _CAMPAIGN_FOLDERS = re.compile(r"episodes|\d{5,}|again-\w+")
 
 
@@ -26,23 +28,32 @@ def delete_own_files(folder: Path, keep: Callable[[Path], bool] = lambda path: F
     Raises:
         OSError: If a file cannot be deleted.
     """
-    for path in [path for path in _own_files(folder) if not keep(path)]:
-        path.unlink(missing_ok=True)
-    for path in sorted([folder, *folder.rglob("*")], reverse=True):
-        with contextlib.suppress(OSError):
-            path.rmdir()
-
-
-def _own_files(folder: Path) -> Iterator[Path]:
     if folder.is_symlink():
         return
-    pattern = re.compile("|".join((*_FILES, *_node_files(folder))))
-    for path in folder.rglob("*"):  # which follows no links
-        if not path.is_dir():
-            if pattern.fullmatch(str(path.relative_to(folder))):
-                yield path
-        elif path.parent == folder and (_CAMPAIGN_FOLDERS.fullmatch(path.name) or _is_original_run(path)):
-            yield from _own_files(path)
+    for path in [path for path in folder.iterdir() if path.is_dir()] if folder.is_dir() else ():
+        if _CAMPAIGN_FOLDERS.fullmatch(path.name) or _is_original_run(path):
+            delete_own_files(path, keep)
+    names = "|".join((*_FILES, *_node_files(folder)))
+    private = private_folder(folder)
+    if private != folder:
+        # The hidden secrets belong to the saved settings, which a campaign keeps longer than the logs.
+        secrets = "" if keep(folder / "topology.yaml") else f"|{SECRETS_FILE}"
+        _delete(private, f"({ORIGINALS}/)?({names}){secrets}", keep)
+        if all(path.name == POINTER_FILE for path in private.glob("*")):
+            _delete(private, POINTER_FILE, lambda path: False)
+            (folder / POINTER_FILE).unlink(missing_ok=True)
+    _delete(folder, names, keep)
+
+
+def _delete(folder: Path, pattern: str, keep: Callable[[Path], bool]) -> None:
+    for path in sorted(folder.rglob("*"), reverse=True):  # which follows no links
+        if path.is_dir():
+            with contextlib.suppress(OSError):
+                path.rmdir()
+        elif re.fullmatch(pattern, str(path.relative_to(folder))) and not keep(path):
+            path.unlink(missing_ok=True)
+    with contextlib.suppress(OSError):
+        folder.rmdir()
 
 
 def _is_original_run(folder: Path) -> bool:

@@ -12,10 +12,13 @@ from typing import Any
 from fenceline.core.clock import HOST_CLOCK
 from fenceline.core.interrupts import uninterrupted
 from fenceline.core.lock import try_lock
+from fenceline.core.paths import remove_folder
 from fenceline.core.project import KEEP_DAYS_INI, Project
 from fenceline.model.documents import parse_json
+from fenceline.model.private_files import orphans
 from fenceline.model.run_folder import original_name, read_run_facts, read_run_file, without_repetition
 from fenceline.model.verdict import Verdict
+from fenceline.report.old_runs import make_all_publishable
 from fenceline.report.own_files import delete_own_files
 
 #: The name of a run's or a campaign's folder: its start time and its title.
@@ -28,10 +31,12 @@ def delete_expired(project: Project, progress: Callable[[str], object]) -> None:
 
     A folder stays if it is in use (``core.lock.mark_in_use``), or has the latest run with some finding. Files that
     Fenceline did not write stay too. A folder that cannot be deleted is reported to ``progress``.
+    The private files of runs that somebody deleted expire too. Those that an earlier release left are moved out first.
 
     Raises:
         ProjectError: If the setting is invalid.
     """
+    make_all_publishable(project.runs.parent, progress)
     if (days := project.keep_days()) is None:
         return
     limit_s, deleted = HOST_CLOCK.time_of_day() - days * _DAY_S, 0
@@ -48,6 +53,10 @@ def delete_expired(project: Project, progress: Callable[[str], object]) -> None:
                 continue
             except OSError as error:
                 progress(f"{folder} was not deleted: {error}")
+    with contextlib.suppress(OSError):  # another process is deleting them
+        for private in orphans(project.root):
+            if private.stat().st_mtime <= limit_s:
+                remove_folder(private)
     if deleted:
         progress(f"deleted {deleted} runs and campaigns that were older than {days} days ({KEEP_DAYS_INI})")
 

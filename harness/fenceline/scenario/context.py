@@ -17,6 +17,7 @@ from fenceline.judge.invariants.cluster_answers import status_timeout_s
 from fenceline.machines.protocol import ForksMachines
 from fenceline.model.event import AWAITED, Event, FaultBegin, FaultUnconfirmed, Ready, Recovery, events_of
 from fenceline.model.load import load_with_overrides, stable_name
+from fenceline.model.saved_secrets import MissingSecretError, hidden_fields
 from fenceline.model.topology import Topology
 from fenceline.model.variation import varied_changes
 from fenceline.model.verdict import Judgement
@@ -91,6 +92,10 @@ class ScenarioContext:
         if self._cluster is not None:  # a new cluster would start a new log, and hide what has happened so far
             raise FaultError(SECOND_TOPOLOGY)
         changes = varied_changes(name, self._topologies, changes, self._settings)
+        if fields := hidden_fields(changes):
+            raise MissingSecretError(
+                f"{', '.join(fields)}: this stands for a secret that was not saved: write its value"
+            )
         topology = provisioned(
             lambda: load_with_overrides(name, self._topologies, changes, "the scenario", self._release),
             self.pool.progress.notice,
@@ -105,13 +110,14 @@ class ScenarioContext:
 
         run, reused_before = self.run, self.pool.reused
         self._cluster = self.pool.resume(run, topology) or self.pool.acquire(
-            topology, partial(run.begin, topology, {}), run.folder / "consoles", run.info.first_seed
+            topology, partial(run.begin, topology, {}), run.consoles, run.info.first_seed
         )
         if run.info.first_seed != run.info.seed and isinstance(self._cluster.driver, ForksMachines):
             self._cluster.driver.reseed(run.info.seed)
-        self.run.note(reused=self.pool.reused > reused_before, given={"topology": self.given[0], "changes": changes})
+        given = {"topology": self.given[0], **run.hide({"changes": changes})}
+        self.run.note(reused=self.pool.reused > reused_before, given=given)
         if self._settings:
-            self.run.note(variation=list(self._settings))
+            self.run.note(**run.hide({"variation": list(self._settings)}))
         self._cluster.waits.first_probes(_CLIENT_TIMEOUT_S)
         self._cluster.waits.workload()  # the cluster may be a reused one, or its services may just have been moved
         self._cluster.append_client.read_inherited()
@@ -159,7 +165,7 @@ class ScenarioContext:
 
     def progress(self, line: str) -> None:
         """Show a line of progress."""
-        self.pool.progress(line)
+        self.pool.progress(self.run.log.mask(line))
 
     def finish(self, error: BaseException | None) -> Judgement | None:
         """Wait until the run has settled, heal the faults, and judge the run. ``error`` is what a step raised.

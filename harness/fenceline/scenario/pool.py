@@ -173,7 +173,7 @@ class ClusterPool:
         failed_starts = dict(self._failed_starts)
         try:
             run = self.scratch_run(RunInfo("template", "", (), seed, self.options.driver))
-            cluster = self.acquire(topology, partial(run.begin, topology, {}), run.folder / "consoles", seed)
+            cluster = self.acquire(topology, partial(run.begin, topology, {}), run.consoles, seed)
             if isinstance(cluster.driver, ForksMachines):
                 self.pause(run)
                 return True
@@ -234,10 +234,11 @@ class ClusterPool:
                 raise ClusterError("the topology has changed")
             with self.progress.step(f"{topology.name}: copying the running cluster"), uninterrupted():
                 run.continue_from(paused)
-                cluster.leave_template(run.folder / "consoles", run.folder / "captures")
+                cluster.leave_template(run.consoles, run.captures)
                 self._cluster = cluster
         except (FencelineError, OSError) as error:
             self.progress.notice(f"{topology.name}: the template cannot be used: {error}")
+            shutil.rmtree(run.private, ignore_errors=True)
             shutil.rmtree(run.folder, ignore_errors=True)
             abort_fork()
         run.note(forked=True)

@@ -1,7 +1,8 @@
 """One run of a scenario on a cluster: its folder, its event log and its verdict.
 
 The folder holds everything needed to judge and inspect the run: ``run.json`` (scenario, host, versions, seed),
-``topology.yaml``, ``events.jsonl``, ``verdict.json``, the nodes' logs and the cluster's own files.
+``topology.yaml``, ``events.jsonl``, ``verdict.json`` and the nodes' logs. It holds no secrets: the cluster's own files
+are in the run's private folder.
 """
 
 from __future__ import annotations
@@ -18,13 +19,17 @@ from datetime import UTC, datetime
 from pathlib import Path
 from typing import Any
 
+import yaml
+
 from fenceline.bring_up.guests import merge_versions
+from fenceline.bring_up.topology_secrets import topology_secrets
 from fenceline.cluster.cluster import Cluster
 from fenceline.core.build import build_facts
 from fenceline.core.code_hash import code_key
 from fenceline.core.disk_space import DiskFullError, is_caused_by_full_disk, is_full
 from fenceline.core.errors import ClusterError, FencelineError, RunStopped, StartFailed, Timeout
 from fenceline.core.interrupts import uninterrupted
+from fenceline.core.masking import mask
 from fenceline.core.paths import replace_file
 from fenceline.judge.verdict import judge, judgement_to_json
 from fenceline.machines.drivers import DRIVERS
@@ -43,9 +48,11 @@ from fenceline.model.event import (
     trace_hash,
 )
 from fenceline.model.host_access import project_files
-from fenceline.model.load import dump_topology
+from fenceline.model.private_files import CAPTURES, CONSOLES, SECRETS_FILE, make_private_folder, private_folder
 from fenceline.model.provision_cache import read_result
 from fenceline.model.run_folder import record_name, run_hashes
+from fenceline.model.run_migration import RUNS
+from fenceline.model.saved_secrets import hide, masked
 from fenceline.model.topology import Topology
 from fenceline.model.verdict import CheckResult, Judgement, Verdict
 from fenceline.observe.log import EventLog
@@ -128,10 +135,12 @@ class RunInfo:
 
 
 class Run:
-    """A run in ``folder``; ``log`` is its event log."""
+    """A run in ``folder``; ``log`` is its event log. The files that may have secrets go into ``private``."""
 
     def __init__(self, folder: Path, info: RunInfo, log: EventLog) -> None:
         self.folder = folder
+        self.private = private_folder(folder)
+        self.consoles, self.captures = self.private / CONSOLES, self.private / CAPTURES
         self.info = info
         self.log = log
         self.topology: Topology | None = None
@@ -147,7 +156,7 @@ class Run:
     def new_folder(base: Path, scenario: str) -> Path:
         """Create a folder below ``base`` that is named after the time and the scenario, and return it."""
         stamp = datetime.now(UTC).strftime("%Y%m%dT%H%M%S.%f")[:-3]
-        slug = re.sub(r"[^a-z0-9]+", "-", scenario.lower()).strip("-")[:60]
+        slug = re.sub(r"[^a-z0-9]+", "-", mask(scenario).lower()).strip("-")[:60]
         folder = base / f"{stamp}-{slug}"
         base.mkdir(parents=True, exist_ok=True)
         number = 1
@@ -155,6 +164,7 @@ class Run:
             try:
                 folder.mkdir()
                 record_name(folder)
+                make_private_folder(folder)
                 return folder
             except FileExistsError:  # another worker began the same scenario in the same millisecond
                 number += 1
@@ -165,6 +175,8 @@ class Run:
         self.topology = topology
         self.log.switch(self.folder / "events.jsonl")
         self.close_node_logs()
+        secrets = topology_secrets(topology)
+        self.log.secrets.add(secrets.values, secrets.public)
         self.log.node_logs = NodeLogs(self.folder, topology.stack.log_format, self.log)
         # write this now, so that a cluster that never comes up can be reproduced too
         fingerprint = software_fingerprint(self.info.driver, topology) if self.log.clock.is_repeatable else {}
@@ -181,8 +193,10 @@ class Run:
         """Take over the logs and files of the run ``paused``, as if this run had made them. Instead of ``begin``."""
         topology = self.topology = paused.topology
         assert topology is not None and self.log.node_logs is not None
-        for folder in filter(Path.is_dir, paused.folder.iterdir()):
-            shutil.copytree(folder, self.folder / folder.name, dirs_exist_ok=True)
+        for folder in filter(Path.is_dir, paused.private.iterdir()):
+            shutil.copytree(folder, self.private / folder.name, dirs_exist_ok=True)
+        with contextlib.suppress(FileNotFoundError):
+            shutil.copy(paused.private / SECRETS_FILE, self.private)
         facts = json.loads((paused.folder / "run.json").read_text())
         self._describe(topology, {key: value for key, value in facts.items() if key not in paused.info.seeds})
         self.log.move_to(self.folder / "events.jsonl", self._first_event(topology, self.log.events()[0].t_ns))
@@ -190,10 +204,13 @@ class Run:
 
     def _describe(self, topology: Topology, facts: dict[str, Any]) -> None:
         """Write topology.yaml, and run.json with ``facts`` and the run's identity."""
-        replace_file(self.folder / "topology.yaml", dump_topology(topology))
+        self.log.hide = self.hide
+        # Only the topology's own secrets count, so that equal topologies give equal files.
+        settings = hide(json.loads(topology.model_dump_json()), self.folder, topology_secrets(topology), self.private)
+        replace_file(self.folder / "topology.yaml", yaml.safe_dump(settings, sort_keys=False))
         self._topology_hash = run_hashes(self.folder)["topology.yaml"]
         identity = {
-            "scenario": self.info.scenario,
+            "scenario": self.log.secrets.remove_from_title(self.info.scenario),
             "origin": self.info.origin,
             "tags": list(self.info.tags),
             **self.info.seeds,
@@ -208,7 +225,16 @@ class Run:
             **({"repeated": True} if self.info.is_repeated else {}),
             **({} if self.info.point_ns is None else {"point_ns": self.info.point_ns}),
         }
-        replace_file(self.folder / "run.json", json.dumps(facts | identity, indent=1) + "\n")
+        if self.log.secrets.remove_from_title(self.info.origin) != self.info.origin:
+            identity |= self.hide({"origin": self.info.origin})
+        replace_file(self.folder / "run.json", json.dumps(RUNS.stamped(facts | identity), indent=1) + "\n")
+
+    def hide(self, settings: dict[str, Any]) -> dict[str, Any]:
+        """Return ``settings`` without secrets, and keep the originals for a replay if the disk has space."""
+        try:
+            return hide(settings, self.folder, self.log.secrets, self.private)
+        except OSError:
+            return masked(settings, self.log.secrets)
 
     def _first_event(self, topology: Topology, t_ns: int) -> Event:
         return ScenarioBegin(
@@ -232,7 +258,7 @@ class Run:
         """Start the packet captures, and record the driver, versions and configuration of the running ``cluster``."""
         cluster.guest_logs.dump_configuration(self.folder, "before")
         if cluster.capture is not None:
-            cluster.capture.start(self.folder / "captures")
+            cluster.capture.start(self.captures)
         self.note(driver_used=cluster.driver.name, versions=cluster.versions())
 
     def collect_final_evidence(self, cluster: Cluster) -> None:

@@ -97,7 +97,7 @@ class StepLog:
         self._record(Step(text=text, status="begin"))
         self.is_running, self.text = True, text
         self._windows.begin_step(kind, text)
-        self._progress(text)
+        self._progress(self._run.log.secrets.learn_and_remove(text))
 
     def end(self, text: str, error: BaseException | None = None, harm: Harm | None = None) -> None:
         """Record the end of a step, which may have raised ``error``. ``harm`` is what its failure means."""

@@ -23,7 +23,6 @@ from fenceline.cli import main, make_parser
 from fenceline.cli.commands.init import CI
 from fenceline.host.packages import host_packages
 from fenceline.model.load import load_topology
-from fenceline.model.node_logs import PRIVATE_FILES
 from tests.plugin_helpers import CHECKOUT, CONFTEST
 
 #: A fake cluster has no cables. Fail at that step, so that the scenario does not wait for fencing.
@@ -268,7 +267,6 @@ def test_github(new_project):
         "junit.xml",
         "allure-results",
         "reports",
-        *(f"!reports/**/{pattern}" for pattern in PRIVATE_FILES),
     ]
 
 
@@ -276,7 +274,7 @@ def test_gitlab(new_project):
     jobs = yaml.safe_load((new_project("--ci", "gitlab") / ".gitlab-ci.yml").read_text())
     common = jobs[".fenceline"]
     assert set(host_packages()) <= set(shlex.split(common["before_script"][1]))
-    assert common["artifacts"]["exclude"] == [f"reports/**/{pattern}" for pattern in PRIVATE_FILES]
+    assert common["artifacts"]["paths"] == ["junit.xml", "allure-results", "reports"]
     assert common["artifacts"]["reports"] == {"junit": "junit.xml"} and common["artifacts"]["when"] == "always"
     assert [(cache["paths"], cache["when"]) for cache in common["cache"]] == [
         ([".fenceline/images"], "always"),

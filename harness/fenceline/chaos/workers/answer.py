@@ -11,6 +11,7 @@ from fenceline.chaos.workers.pool import Job, WorkerMessage
 from fenceline.core.disk_space import reporting_full_disk
 from fenceline.core.paths import replace_file
 from fenceline.core.terminal import printable
+from fenceline.model.private_files import POINTER_FILE, move_out_of_run
 from fenceline.report.untrusted import safe_svg
 
 #: The ``origin`` of a job that runs scenarios, as opposed to an episode.
@@ -43,6 +44,9 @@ def receive(answer: object, job: Job) -> WorkerMessage:
                 with reporting_full_disk(job.folder):
                     unpack(archive, job.folder)
                     _neutralise_files(job.folder, has_allure_results=job.origin == PYTEST_ORIGIN)
+                    if job.origin != PYTEST_ORIGIN:  # the runs of scenarios are not in their place yet
+                        for run in [path for path in job.folder.iterdir() if path.is_dir()]:
+                            move_out_of_run(run)
             except (BadArchiveError, OSError) as error:
                 return failure(job, f"the worker's files cannot be saved: {error}")
             return WorkerMessage(0, job.number, outcome=outcome)
@@ -58,7 +62,9 @@ def _neutralise_files(folder: Path, has_allure_results: bool) -> None:
     for path in sorted(folder.rglob("*")):
         if not path.is_file() or (has_allure_results and path.parent == folder / "allure"):
             continue
-        if path.suffix == ".svg":
+        if path.name == POINTER_FILE:  # it names a folder of the worker's host
+            path.unlink()
+        elif path.suffix == ".svg":
             picture = safe_svg(path)
             path.unlink()
             replace_file(path, picture)

@@ -32,6 +32,7 @@ from fenceline.core.interrupts import uninterrupted
 from fenceline.core.terminal import printable
 from fenceline.core.wait import Deadline
 from fenceline.journal.journal import open_journal, run_folder
+from fenceline.model.private_files import move_into_runs, remove_private_folders
 
 #: The dask resource of which each job takes one.
 CLUSTER_RESOURCE = "fenceline-cluster"
@@ -140,6 +141,7 @@ def run_episode_job(job: dict[str, Any]) -> dict[str, str]:
     run_id = secrets.token_hex(4)
     with running_job(), contextlib.ExitStack() as undo:
         folder = run_folder(run_id, open_journal(run_id, undo), undo) / f"{job['number']:05d}"
+        undo.callback(remove_private_folders, folder)
         try:
             outcome = _run_in_pool(
                 Job(
@@ -154,6 +156,7 @@ def run_episode_job(job: dict[str, Any]) -> dict[str, str]:
             )
         except HostError as error:
             return {"error": error.message}
+        move_into_runs(folder)
         return {"outcome": outcome, "folder": packed(folder)}
 
 
@@ -311,6 +314,7 @@ class Fleet:
         try:
             message = self._message_for(future, job)
         except KeyboardInterrupt:  # `close` takes the result again
+            remove_private_folders(job.folder)
             shutil.rmtree(job.folder, ignore_errors=True)
             self._done.put((future, job))
             raise

@@ -36,6 +36,7 @@ from fenceline.core.trust import PERMISSIONS
 from fenceline.core.wait import Deadline
 from fenceline.host.process import signal_child
 from fenceline.journal.journal import temporary_folder
+from fenceline.model.private_files import move_into_runs, move_out_of_run
 from fenceline.report.untrusted import import_allure_results
 from fenceline.scenario.names import is_scenario
 from fenceline.scenario.result_output import FAILOVER_PROPERTY
@@ -100,6 +101,7 @@ def run_scenario_job(job: dict[str, Any], output: int | None = None) -> dict[str
                     env={**os.environ, _REPORTS_VARIABLE: str(reports)},
                 )
             stop_reason = _wait_for(process, job["within"], session)
+            move_into_runs(results)
             lines = reports.read_text().splitlines(keepends=True) if reports.exists() else []
             return {
                 "outcome": json.dumps(
@@ -400,6 +402,7 @@ def _save_results(results: Path, runs: Path, allure: Path | None, on_run_saved: 
             finally:
                 shutil.rmtree(target, ignore_errors=True)
             raise
+        move_out_of_run(target)
         moved[source.name] = target
         regenerate_page(target)
         on_run_saved(target)

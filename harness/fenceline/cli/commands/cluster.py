@@ -130,8 +130,10 @@ def _cluster_of_node(args: argparse.Namespace) -> tuple[control.ClusterInfo, Pat
 
 def console(args: argparse.Namespace) -> int:
     """Print a node's console output."""
+    from fenceline.model.private_files import CONSOLES, private_folder
+
     info, run = _cluster_of_node(args)
-    path = run / "consoles" / f"{args.node}.log"
+    path = private_folder(run) / CONSOLES / f"{args.node}.log"
     try:
         stream = path.open("rb")
     except OSError as error:

@@ -75,10 +75,7 @@ def init(args: argparse.Namespace) -> int:
 
 def _fill_in(text: str) -> str:
     from fenceline.host.packages import host_packages
-    from fenceline.model.node_logs import PRIVATE_FILES
 
-    for line in (line for line in text.splitlines(keepends=True) if "@PRIVATE@" in line):
-        text = text.replace(line, "".join(line.replace("@PRIVATE@", pattern) for pattern in PRIVATE_FILES))
     return text.replace("@VERSION@", version(DISTRIBUTION)).replace("@PACKAGES@", " ".join(host_packages()))
 
 

@@ -17,6 +17,7 @@ def replay(args: argparse.Namespace) -> int:
     """Replay a saved run up to a moment, and then open the prompt or run the commands of ``--exec``."""
     from fenceline.cli.commands.runs import run_folder
     from fenceline.model.load import load_run_topology
+    from fenceline.model.private_files import remove_private_folders
     from fenceline.replay.debugger import Debugger, QuitReplay, parse_breakpoint
     from fenceline.replay.prompt import Prompt
     from fenceline.replay.saved_run import (
@@ -32,7 +33,8 @@ def replay(args: argparse.Namespace) -> int:
     saved = load_saved(run_folder(args.run_folder, saved_runs_dir(args.runs_dir)).absolute())
     project = current_project()
     check_trust(saved, project)
-    differing = differences(saved, load_run_topology(saved.folder), log_progress) + changed_files(saved, project)
+    topology = load_run_topology(saved.folder, with_secrets=True)
+    differing = differences(saved, topology, log_progress) + changed_files(saved, project)
     if differing and not args.force:
         raise NotReplayableError(
             f"{saved.folder}: this installation differs in "
@@ -59,6 +61,8 @@ def replay(args: argparse.Namespace) -> int:
         except KeyboardInterrupt:
             if not debugger.pause_count:
                 raise
+        finally:
+            remove_private_folders(Path(scratch))
     if not debugger.pause_count:
         log_progress(f"the run ended before {moment}: {debugger.comparison.summary}")
         return DIVERGED

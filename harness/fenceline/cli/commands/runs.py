@@ -15,6 +15,7 @@ from fenceline.core.errors import FencelineError
 from fenceline.core.paths import confined
 from fenceline.core.project import current_project
 from fenceline.model.run_folder import AlteredRunError, reporting_bad_events
+from fenceline.model.stored_data import FormatError
 
 #: The exit status of ``judge`` for each verdict. BROKEN shares 2 with usage errors: neither says anything about the
 #: cluster.
@@ -67,7 +68,7 @@ def reading_run(folder: Path) -> Iterator[None]:
     with reporting_bad_events(folder):
         try:
             yield
-        except AlteredRunError:
+        except (AlteredRunError, FormatError):
             raise
         except ValueError as error:
             raise NoRunError(f"not an event log: {error}") from error

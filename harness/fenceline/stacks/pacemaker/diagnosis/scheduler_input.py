@@ -12,7 +12,7 @@ from xml.etree import ElementTree as ET
 from fenceline.diagnosis.failure import shortened
 from fenceline.diagnosis.run_record import RunRecord
 from fenceline.judge.timeline.intervals import Span
-from fenceline.model.node_logs import CLUSTER_FOLDER
+from fenceline.model.private_files import CLUSTER_FOLDER, private_folder
 from fenceline.model.run_folder import read_run_file
 
 _MAX_BYTES = 16 * 2**20
@@ -160,7 +160,7 @@ class SchedulerInputs:
         if name not in self._cibs:
             self._cibs[name] = Cib(ET.Element("cib"))
             with contextlib.suppress(OSError, ValueError, ET.ParseError):
-                content = read_run_file(self._folder, f"{CLUSTER_FOLDER}/{name}")
+                content = read_run_file(private_folder(self._folder), f"{CLUSTER_FOLDER}/{name}")
                 content = bz2.BZ2Decompressor().decompress(content, _MAX_BYTES) if name.endswith(".bz2") else content
                 self._cibs[name] = Cib(ET.fromstring(content.decode()))
         return self._cibs[name]

@@ -109,7 +109,6 @@ jobs:
             reports/history.sqlite
             reports/allure.history.jsonl
           key: fenceline-history-${{ github.run_id }}-${{ github.run_attempt }}
-      # Raw configuration, consoles and packets may have secrets, and are left out.
       - uses: actions/upload-artifact@v4
         if: always()
         with:
@@ -118,4 +117,3 @@ jobs:
             junit.xml
             allure-results
             reports
-            !reports/**/@PRIVATE@

@@ -48,8 +48,6 @@ workflow:
     reports:
       junit: junit.xml
     paths: [junit.xml, allure-results, reports]
-    exclude:  # raw configuration, consoles and packets may have secrets
-      - reports/**/@PRIVATE@
 
 features:
   extends: .fenceline
