@@ -12,6 +12,7 @@ from pathlib import Path
 
 from fenceline.diagnosis.run_record import RunRecord, load_run_record
 from fenceline.model import node_logs
+from fenceline.model.private_files import SETTINGS_FILE, private_folder
 from tests.corpus import DATA, runs
 
 CAUSES = DATA / "causes"
@@ -22,10 +23,11 @@ def pack(name: str, folder: Path, feature: Path) -> None:
     """Save what an explanation reads of the run in ``folder``, and the ``feature`` that produced it."""
     files = runs.portable_files(folder) | {"scenario.feature": feature.read_text()}
     files[node_logs.OPEN_FILE] = gzip.decompress((folder / node_logs.FILE).read_bytes()).decode()
-    for pattern in (f"logs/*/{node_logs.SETTINGS_FILE}", "cluster/cib-before.xml", "cluster/*/*.bz2"):
-        for path in sorted(folder.glob(pattern)):
+    private = private_folder(folder)
+    for pattern in (f"logs/*/{SETTINGS_FILE}", "cluster/cib-before.xml", "cluster/*/*.bz2"):
+        for path in sorted(private.glob(pattern)):
             content = bz2.decompress(path.read_bytes()) if path.suffix == ".bz2" else path.read_bytes()
-            files[str(path.relative_to(folder))] = _PASSWORD.sub(r"\1removed", content.decode())
+            files[str(path.relative_to(private))] = _PASSWORD.sub(r"\1removed", content.decode())
     CAUSES.mkdir(exist_ok=True)
     (CAUSES / f"{name}.json.xz").write_bytes(lzma.compress(json.dumps(files).encode()))
 

@@ -178,15 +178,15 @@ def test_a_malformed_report_is_refused(node_logs, change):
 
 def test_only_the_stacks_own_files_are_saved(node_logs, tmp_path):
     for name, offset, content in (
-        ("pe-input-1.bz2", 0, b"ab"),
-        ("pe-input-1.bz2", 2, b"cd"),
-        ("pe-input-1.bz2", 0, b"after a power cut"),
+        ("pe-input-1.bz2", 0, bz2.compress(b"abcd")[:2]),
+        ("pe-input-1.bz2", 2, bz2.compress(b"abcd")[2:]),
+        ("pe-input-1.bz2", 0, bz2.compress(b"after a power cut")),
         ("../../conftest.py", 0, b"x"),
         ("report.html", 0, b"x"),
     ):
         node_logs.add_file_part("rs-02", {"name": name, "offset": offset, "content": base64.b64encode(content)})
     node_logs.close()
-    saved = {path.name: path.read_bytes() for path in (tmp_path / "cluster").rglob("*") if path.is_file()}
+    saved = {path.name: bz2.decompress(path.read_bytes()) for path in tmp_path.glob("cluster/*/*")}
     assert saved == {"pe-input-1.bz2": b"abcd", "2-pe-input-1.bz2": b"after a power cut"}
 
 

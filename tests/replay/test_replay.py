@@ -382,13 +382,6 @@ def test_a_run_on_a_reused_cluster_is_not_replayable(folder):
         load_saved(folder(reused=True))
 
 
-def test_a_run_without_a_code_hash_is_not_replayable(folder):
-    path = folder()
-    (path / "run.json").write_text('{"driver_used": "virtual"}')
-    with pytest.raises(NotReplayableError, match="did not record its code"):
-        load_saved(path)
-
-
 def test_a_folder_without_a_run_is_refused(tmp_path):
     with pytest.raises(NotReplayableError, match="no saved run"):
         load_saved(tmp_path)

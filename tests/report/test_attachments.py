@@ -130,7 +130,7 @@ def test_attachments_stay_within_the_size_budget(run_folder, seen, size):
     assert sum(map(len, seen.values())) < attachments.BUDGET_BYTES + 8000
     assert {"verdict and checks", "verdict.json", "events"} <= set(seen)
     logs = [name for name in seen if name.startswith(("consoles/", "logs/"))]
-    assert len(logs) == 5  # each has its share
+    assert len(logs) == 6  # each has its share
     assert (size < 10**6) == ("timeline" in seen)
     assert seen["link"].decode() == run_folder.resolve().as_uri()
 

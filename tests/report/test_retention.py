@@ -16,6 +16,7 @@ from fenceline.cli.commands.chaos import output_folder
 from fenceline.core.errors import HostError
 from fenceline.core.project import Project, ProjectError
 from fenceline.model.load import dump_topology
+from fenceline.model.private_files import private_folder
 from fenceline.report.retention import delete_expired
 from fenceline.scenario.run import Run
 
@@ -155,6 +156,8 @@ def test_only_the_files_that_fenceline_wrote_are_deleted(project, web, is_disk_l
         list(enforce_limit(run.parents[1], 0, ["00000"]))
     else:
         expire(project)
+        assert [path.name for path in private_folder(run).rglob("*.*")] == ["private.txt", "cib-fixed.xml"]
+        foreign = foreign.replace("cluster/cib-fixed.xml", "private.txt")
     assert {os.path.relpath(path, run) for path in project.campaigns.rglob("*") if path.is_file()} == set(
         foreign.split()
     )

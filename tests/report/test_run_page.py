@@ -55,5 +55,5 @@ def test_the_page_is_saved_with_the_run_and_does_not_list_itself(tmp_path):
 
 
 def test_a_folder_without_a_log_is_an_error(tmp_path):
-    with pytest.raises(Exception, match="topology"):
+    with pytest.raises(Exception, match="events.jsonl"):
         write_run_page(tmp_path)

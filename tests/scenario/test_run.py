@@ -64,6 +64,7 @@ def test_the_runs_description_is_written_first(run, web):
         "events.jsonl",
         "logs.jsonl",
         "name.txt",
+        "private.txt",
         "run.json",
         "topology.yaml",
     ]

@@ -46,7 +46,7 @@ def phases_html(judgement: Judgement) -> str:
 
 def _table(name: str, judgement: Judgement) -> str:
     macro: Callable[..., str] = getattr(_ENVIRONMENT.get_template("tables.html.j2").module, name)
-    return render("style.html.j2") + macro(judgement)
+    return render("style.html.j2") + str(macro(judgement))
 
 
 def _row_class(verdict: Verdict) -> str:

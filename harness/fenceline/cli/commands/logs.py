@@ -31,7 +31,7 @@ def logs(args: argparse.Namespace) -> int:
         if (not args.node or line.node in args.node)
         and (args.around is None or abs(line.t_s - args.around) <= args.within)
         and line.level in levels
-        and (args.grep is None or re.search(args.grep, f"{line.source}: {line.text}"))
+        and (args.grep is None or re.search(args.grep, _searched_text(line.source, line.text)))
     ]
     if args.json:
         print_json([line._asdict() for line in shown])
@@ -43,6 +43,11 @@ def logs(args: argparse.Namespace) -> int:
     if not shown:
         log_progress(f"none of the run's {len(lines)} lines matches")
     return 0 if shown else 1
+
+
+def _searched_text(source: str, text: str) -> str:
+    # A search for "fenc" is not meant to find all of Fenceline's own lines.
+    return text if source == "fenceline" else f"{source}: {text}"
 
 
 def open_run(args: argparse.Namespace) -> int:

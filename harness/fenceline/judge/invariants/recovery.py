@@ -13,9 +13,11 @@ from fenceline.judge.timeline.fault_records import fault_records
 from fenceline.judge.timeline.history import History, first, first_ns
 from fenceline.judge.timeline.incidents import all_incidents
 from fenceline.judge.timeline.intervals import Span
+from fenceline.judge.timeline.redundancy import skipped_boot_s
 from fenceline.judge.timeline.scsi_reservations import locked_out_nodes
 from fenceline.model.cluster_status import classified_problems
 from fenceline.model.event import (
+    BootSkipped,
     CommandRun,
     ConsideredFenced,
     Declaration,
@@ -71,10 +73,12 @@ def cluster_recovers(history: History) -> CheckResult:
     if not check.problems:
         _judge_recovered(history, tally, check)
     elif not unhealed:  # problems prove nothing while an unhealed fault may cause them
+        skipped_s = skipped_boot_s(history.of(BootSkipped), Span(healing.t_ns, check.t_ns))
+        skipped = f" (with {skipped_s:.1f} s of skipped boot time)" if skipped_s else ""
         tally.fail(
             check.t_ns,
-            f"not recovered {check.seconds:.1f} s after the faults were healed, {check.within:g} s are allowed: "
-            + "; ".join(check.problems),
+            f"not recovered {check.seconds:.1f} s after the faults were healed{skipped}, "
+            f"{check.within:g} s are allowed: {'; '.join(check.problems)}",
             check,
             kind=_kind_of_failure(history, Span(healing.t_ns, check.t_ns)),
         )
