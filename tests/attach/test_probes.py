@@ -5,6 +5,7 @@ from __future__ import annotations
 import contextlib
 import http.server
 import os
+import socket
 import ssl
 import subprocess
 import sys
@@ -96,6 +97,42 @@ def test_a_web_server_is_never_probed_with_tcp_alone(http, https, scheme):
     member = Member(None)
     member.output = lambda command: f"{https if command.split()[-3] == 'https' else http}\n"
     assert member.probe_scheme(VIP, 80) == scheme
+
+
+def test_a_database_gets_no_http_request():
+    member, commands = Member(None), []
+    member.output = lambda command: commands.append(command) or "redis\n"
+    assert member.probe_scheme(VIP, 6379, "redis-server") == "redis"
+    assert not any("http.client" in command for command in commands)
+
+
+@pytest.mark.parametrize("is_remote", [False, True])
+@pytest.mark.parametrize(
+    ("greeting", "remedy"),
+    [
+        (b"SSH-2.0-OpenSSH_10.0\r\n", "an SSH server"),
+        (b"\x49\0\0\0\x0a8.4.2\0", "write mysql://"),
+        (b"220 mail ESMTP\r\n", None),
+    ],
+)
+def test_a_tcp_probe_is_refused_where_it_would_lock_clients_out(greeting, remedy, is_remote):
+    def greet():
+        with server.accept()[0] as peer:
+            peer.sendall(greeting)
+
+    def call(operation, _within, **arguments):
+        return relay.greeting(**arguments) if operation == "greeting" else {}
+
+    log = EventLog()
+    loop = ObserverLoop(log)
+    with socket.create_server(("127.0.0.1", 0)) as server, contextlib.ExitStack() as undo:
+        undo.callback(loop.stop)
+        threading.Thread(target=greet, daemon=True).start()
+        arguments = (*attached(probe=f"tcp://127.0.0.1:{server.getsockname()[1]}"), log, loop)
+        client = RemoteClient(Mock(call=call), *arguments) if is_remote else LiveClient(*arguments)
+        undo.callback(client.stop)
+        with pytest.raises(AttachError, match=remedy) if remedy else contextlib.nullcontext():
+            client.start()
 
 
 @pytest.mark.parametrize(("on_standby", "probe"), [("http", "http://each-node:80/"), (None, None)])

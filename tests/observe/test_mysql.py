@@ -3,11 +3,13 @@
 from __future__ import annotations
 
 import contextlib
+import gc
 import itertools
 import socket
 import struct
 import threading
 import time
+import weakref
 from types import SimpleNamespace as Thing
 
 import pytest
@@ -21,9 +23,14 @@ from fenceline.observe.append_client import AppendClient
 from fenceline.observe.client import ClientObserver
 from fenceline.observe.database_sessions import MysqlSession
 from fenceline.observe.dialogue import Answer, ReadinessDialogue
-from fenceline.observe.mysql import MysqlDialogue, packet
+from fenceline.observe.mysql import MysqlDialogue, UnknownUser
 from tests.clocks import WAIT_TIMEOUT_S
 from tests.observe.mysql_helpers import run_dialogue
+
+
+def packet(sequence, payload):
+    return struct.pack("<I", len(payload) | sequence << 24) + payload
+
 
 # recorded on node1 of mysql-iscsi
 GREETING = bytes.fromhex(
@@ -54,6 +61,37 @@ def test_a_complete_dialogue(step):
     assert run_dialogue(dialogue, HOSTNAME, step) == (b"", Answer(True, "node1"))
 
 
+def answer_to(parts, **options):
+    dialogue = MysqlDialogue("mysql", **options)
+    return [dialogue.feed(part) for part in parts][-1]
+
+
+def test_a_probe_logs_out():
+    assert answer_to([GREETING, OK, HOSTNAME]).farewell == packet(0, b"\x01")  # COM_QUIT
+
+
+def test_a_query_without_a_row_fails():
+    no_row = HOSTNAME[:-19] + packet(4, b"\xfe\0\0\x02\0")
+    assert answer_to([GREETING, OK, no_row]) == Answer(False, error="the query returned no row")
+
+
+def test_a_probe_without_an_account_gives_up_a_name_with_a_deprecated_plugin():
+    user = UnknownUser()
+    assert answer_to([GREETING, DENIED], unknown_user=user).needs_login and user.name == "fenceline"
+    switch = packet(2, b"\xfesha256_password\0" + b"s" * 20 + b"\0")
+    assert answer_to([GREETING, switch, packet(4, DENIED[4:])], unknown_user=user).needs_login
+    assert b"fenceline1\0" in answer_to([GREETING], unknown_user=user)
+
+
+def test_an_abandoned_probe_is_freed():
+    dialogue = MysqlDialogue("mysql")
+    dialogue.feed(GREETING)
+    client = weakref.ref(dialogue._client)
+    del dialogue
+    gc.collect(0)
+    assert client() is None
+
+
 @pytest.mark.parametrize(
     ("parts", "error"),
     [
@@ -72,13 +110,14 @@ def test_server_errors(parts, error):
 @pytest.mark.parametrize(
     ("parts", "words"),
     [
-        ([b""], "closed after 0 packets"),
-        ([GREETING, OK, b""], "closed after 2 packets"),
-        ([b"HTTP/1.0 400 Bad Request\r\n\r\n"], "not a greeting of MySQL"),
-        ([packet(0, b"\x09old")], "not a greeting of MySQL"),
-        ([packet(0, b"")], "not a greeting|not an answer"),
-        ([GREETING, packet(2, b"\xfeother_plugin\0")], "not answered by OK"),
-        ([GREETING, OK, HOSTNAME[:-20] + packet(4, b"\x09short")], "not an answer|closed|too long"),
+        ([b""], "closed before"),
+        ([GREETING, OK, b""], "closed before"),
+        ([b"HTTP/1.0 400 Bad Request\r\n\r\n"], "not an answer of MySQL"),
+        ([packet(0, b"\x09old")], "not an answer of MySQL"),
+        ([packet(0, b"")], "not an answer"),
+        ([GREETING, packet(2, b"\x07neither OK nor an error")], "not an answer"),
+        ([GREETING, OK, HOSTNAME[:-19] + packet(4, b"\x09short")], "not an answer"),
+        ([b"\xff\xff\xff\0", bytes(1 << 20)], "too long"),
     ],
 )
 def test_invalid_replies(parts, words):

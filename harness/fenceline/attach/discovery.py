@@ -30,6 +30,8 @@ _PACEMAKER_FILES = {
         "do sbd -d $disk dump; done"
     ),
 }
+#: These get no HTTP request. MySQL would count it against this member, and Redis would log an attack.
+_DATABASE_PROCESSES = ("mysqld", "mariadbd", "postgres", "postmaster", "redis-server", "valkey-server")
 #: MySQL greets first. PostgreSQL answers an SSLRequest with one letter.
 _DATABASE_PROTOCOL = r"""
 import re, socket, sys
@@ -135,12 +137,14 @@ class Member:
         """Return the addresses at whose ``port`` it has a TCP connection."""
         return re.findall(rf"\s\[?([0-9a-f.:]+)\]?:{port}\s*$", self.output("ss -tn state established"), re.M)
 
-    def probe_scheme(self, address: str, port: int) -> str | None:
+    def probe_scheme(self, address: str, port: int, process: str = "") -> str | None:
         """Return "http" or "https" if ``address`` answers GET / with the status 200 at ``port``.
 
         Return None for another status, since only the user knows a page that works. For another protocol, return
-        "mysql", "pgsql", "redis" if it answers without a password, or else "tcp".
+        "mysql", "pgsql", "redis" if it answers without a password, or else "tcp". ``process`` listens there.
         """
+        if process in _DATABASE_PROCESSES:
+            return self._database_scheme(address, port)
         statuses = {
             scheme: self.output(shlex.join(["python3", "-S", "-c", _HTTP_STATUS, scheme, address, str(port)])).strip()
             for scheme in ("http", "https")
@@ -148,6 +152,9 @@ class Member:
         working = (scheme for scheme, status in statuses.items() if status == "200")
         if any(statuses.values()):
             return next(working, None)
+        return self._database_scheme(address, port)
+
+    def _database_scheme(self, address: str, port: int) -> str:
         protocol = self.output(shlex.join(["python3", "-S", "-c", _DATABASE_PROTOCOL, address, str(port)])).strip()
         return protocol if protocol in DATABASE_PROTOCOLS else "tcp"
 

@@ -3,12 +3,15 @@
 from __future__ import annotations
 
 import contextlib
+import re
 import socket
 from collections.abc import Callable
+from functools import cache
 from typing import Any
 from urllib.parse import urlsplit
 
 from fenceline.attach.clock_offset import ClockOffset
+from fenceline.attach.programs.relay import greeting
 from fenceline.attach.relay import RelaySession
 from fenceline.attach.settings import EACH_NODE, FILE, AttachError, AttachSettings
 from fenceline.core.clock import Flag, Task
@@ -19,7 +22,7 @@ from fenceline.observe.command import CommandDialogue
 from fenceline.observe.dialogue import Dialogue, HttpDialogue, ReadinessDialogue, TlsDialogue
 from fenceline.observe.log import EventLog
 from fenceline.observe.loop import ObserverLoop
-from fenceline.observe.mysql import MysqlDialogue
+from fenceline.observe.mysql import MysqlDialogue, UnknownUser
 from fenceline.observe.pgsql import PgsqlDialogue
 from fenceline.observe.probers import PROBERS
 from fenceline.observe.redis import RedisDialogue
@@ -28,6 +31,12 @@ from fenceline.observe.targets import Target
 _POLL_INTERVAL_S, _POLL_TIMEOUT_S = 0.05, 10.0
 _URL_INTERVAL_S, _COMMAND_INTERVAL_S = 0.05, 0.5
 _DEFAULT_PORTS = {"http": 80, "https": 443}
+#: {the greeting of a server that locks an address out for connections without a login: what to do instead}. MySQL's is
+#: a packet with the number 0 that has the protocol's version or an error. For sshd, see PerSourcePenalties.
+_LOCKS_OUT = {
+    r"(?s)..\x00\x00[\x0a\xff]": "MySQL or MariaDB: write mysql://, or with a probe_host use probe_command",
+    r"SSH-": "an SSH server: use probe_command with a client that logs in",
+}
 
 
 class ControllerNetwork:
@@ -60,6 +69,32 @@ class LiveClient(ClientObserver):
             if not service.probe_command:
                 default_s = max(_URL_INTERVAL_S, PROBERS[urlsplit(str(service.probe)).scheme].interval)
             self._usual_interval_s[name] = service.probe_interval or default_s
+
+    def start(self) -> None:
+        """Start probing. Raise ``AttachError`` if a probe would make a server refuse its clients."""
+        self._require_harmless_probes()
+        super().start()
+
+    def _require_harmless_probes(self) -> None:
+        for target in self._open_probes:
+            url = str(self._settings.services[target.service].probe)
+            first_bytes = self._greeting(target) if url.startswith("tcp:") else ""
+            for pattern, remedy in _LOCKS_OUT.items():
+                if re.match(pattern, first_bytes):
+                    raise AttachError(
+                        f"{FILE}: services.{target.service}.probe: {url} only connects, and after many such "
+                        f"connections the server would refuse all clients at that address. It is {remedy}"
+                    )
+
+    def _greeting(self, target: Target) -> str:
+        return str(greeting(target.address, target.port)["text"])
+
+    def _must_finish_login(self, target: Target, may_be_accepted: bool) -> bool:
+        """Take no chance with a real server: the network may have lost its greeting."""
+        return str(self._settings.services[target.service].probe).startswith("mysql:")
+
+    def _login_after_connecting(self, target: Target) -> None:
+        """Return None, because ``start`` refuses a TCP probe of MySQL."""
 
     def _new_dialogue(self, target: Target) -> Dialogue | None:
         service = self._settings.services[target.service]
@@ -102,11 +137,16 @@ def _https_dialogue(service: str, url: str | None) -> Dialogue:
     return TlsDialogue(_http_dialogue(service, url), urlsplit(str(url)).hostname)
 
 
+@cache
+def _unknown_user(_url: str | None) -> UnknownUser:
+    return UnknownUser()
+
+
 _DIALOGUES: dict[str, Callable[[str, str | None], Dialogue] | None] = {
     "http": _http_dialogue,
     "https": _https_dialogue,
     "tcp": None,
-    "mysql": lambda service, _url: ReadinessDialogue(MysqlDialogue(service)),
+    "mysql": lambda service, url: ReadinessDialogue(MysqlDialogue(service, unknown_user=_unknown_user(url))),
     "pgsql": lambda service, _url: ReadinessDialogue(PgsqlDialogue(service)),
     "redis": lambda service, _url: RedisDialogue(service),
 }
@@ -124,12 +164,16 @@ class RemoteClient(LiveClient):
 
     def start(self) -> None:
         """Start probing. If the host is lost, the probes end, which the judge reports."""
+        self._require_harmless_probes()
         self._session.call("start_probes", _POLL_TIMEOUT_S, targets=list(map(self._describe, self._all_targets)))
         Task(self._log.clock, self._fetch_results, "probes")
 
     def stop(self) -> None:
         """Stop recording. The probes end with the connection."""
         self._stopping.set()
+
+    def _greeting(self, target: Target) -> str:
+        return str(self._session.call("greeting", _POLL_TIMEOUT_S, address=target.address, port=target.port)["text"])
 
     def _describe(self, target: Target) -> dict[str, Any]:
         service = self._settings.services[target.service]

@@ -23,13 +23,15 @@ from fenceline.machines.network.protocols import HostNetworks, Sockets
 from fenceline.model.event import DeviceRequest, EndpointReply, Event, Reply, Request, RoutedReply, is_event
 from fenceline.model.probes import other_endpoints
 from fenceline.model.topology import Topology
+from fenceline.observe import mysql
 from fenceline.observe.command import CommandDialogue
-from fenceline.observe.dialogue import Answer, Dialogue
+from fenceline.observe.dialogue import Answer, Dialogue, hang_up
 from fenceline.observe.log import EventLog
 from fenceline.observe.loop import READ, WRITE, ObserverLoop
 from fenceline.observe.probers import PROBERS, TLS_INTERVAL_S, make_dialogue
 from fenceline.observe.targets import Target, all_targets
 from fenceline.observe.timed import TimedObserver
+from fenceline.observe.unfinished_logins import UnfinishedLogins
 
 #: Seconds between probes while connections are not accepted. Such probes cost the guests nothing, and show the recovery
 #: sooner. Half the service's usual interval is used if that is longer, because all pending connections arrive at once
@@ -74,6 +76,7 @@ class _Probe:
         self.target, self.address, self.socket, self.dialogue = target, address, sock, dialogue
         self.sent_ns = sent_ns
         self.connected = False
+        self.has_reply = False  # whether any of it has arrived
         self.connect_ns: int | None = None  # how long the TCP handshake took
         self.follows_good_reply = False  # whether it is the first probe since a good reply
         self.round: list[_Probe] = []  # the probes that were sent together with it, to the target's addresses
@@ -144,6 +147,8 @@ class ClientObserver(TimedObserver):
         self._was_good = dict.fromkeys(self._open_probes, False)
         self._has_answered = False
         self._fencing_until_ns = 0
+        self._unknown_users = {target: mysql.UnknownUser() for target in self._open_probes}
+        self._unfinished_logins = UnfinishedLogins(loop)
 
     def _targets_in(self, topology: Topology) -> dict[str, list[Target]]:
         return all_targets(topology)
@@ -159,6 +164,7 @@ class ClientObserver(TimedObserver):
                 self._loop.remove(probe.socket)
                 probe.close()
             probes.clear()
+        self._unfinished_logins.close()
 
     def targets_of(self, service: str) -> list[Target]:
         """Return the targets at which ``service`` is probed."""
@@ -339,13 +345,37 @@ class ClientObserver(TimedObserver):
     def _expire_probes(self, probes: list[_Probe]) -> None:
         limit = self._log.clock.now_ns() - int(PROBE_TIMEOUT_S * 1e9)
         while probes and probes[0].sent_ns <= limit:
-            stage = "connected, but no answer" if probes[0].connected else "no connection"
-            self._finish(probes[0], Answer(False, error=f"{stage} within {PROBE_TIMEOUT_S:g} s"))
+            probe = probes[0]
+            stage = "connected, but no answer" if probe.connected else "no connection"
+            answer = Answer(False, error=f"{stage} within {PROBE_TIMEOUT_S:g} s")
+            may_be_accepted = probe.has_reply or (probe.connect_ns or 0) > SLOW_AFTER_S * 1e9
+            is_login_due = probe.connected and self._must_finish_login(probe.target, may_be_accepted)
+            self._finish(probe, answer, probe.dialogue if is_login_due else None)
+
+    def _must_finish_login(self, target: Target, may_be_accepted: bool) -> bool:
+        """Return whether MySQL would count a probe of ``target`` that has timed out against the client's address.
+
+        A server that is silent on a fast network has not accepted the connection. It never learns where a reset one
+        came from, and it recovers sooner without a queue of logins.
+        """
+        protocol, request = self._probe_of(target)
+        return may_be_accepted and (request if protocol == "ready" else protocol) == "mysql"
+
+    def _probe_of(self, target: Target) -> tuple[str, str | None]:
+        """Return the protocol and the request for ``target``."""
+        service = self._services[target.service]
+        return (target.other and target.other.probe) or (service.protocol, service.probe_request)
 
     def _new_dialogue(self, target: Target) -> Dialogue | None:
-        service = self._services[target.service]
-        protocol, request = (target.other and target.other.probe) or (service.protocol, service.probe_request)
-        return make_dialogue(target.service, protocol, request, service.login)
+        login = self._services[target.service].login
+        return make_dialogue(target.service, *self._probe_of(target), login, self._unknown_users[target])
+
+    def _login_after_connecting(self, target: Target) -> Dialogue | None:
+        """Return the login that must follow a TCP probe of ``target``, if that is MySQL."""
+        daemon = None if target.other else getattr(self._services[target.service], "daemon", None)
+        if target.port == mysql.PORT or (daemon and daemon.process_name.startswith(mysql.PROCESS_PREFIXES)):
+            return mysql.MysqlDialogue(target.service, unknown_user=self._unknown_users[target])
+        return None
 
     def _start_probe(self, target: Target, address: str) -> None:
         dialogue = self._new_dialogue(target)
@@ -396,7 +426,7 @@ class ClientObserver(TimedObserver):
         probe.connect_ns = self._log.clock.now_ns() - probe.sent_ns
         self._refused.discard(probe.target)
         if probe.dialogue is None:  # a TCP probe only connects
-            self._finish(probe, Answer(True))
+            self._finish(probe, Answer(True), self._login_after_connecting(probe.target))
             return
         if probe.dialogue.opening:
             # far smaller than the empty send buffer, so it is sent completely
@@ -406,7 +436,9 @@ class ClientObserver(TimedObserver):
     def _on_readable(self, probe: _Probe) -> None:
         assert probe.dialogue is not None  # a probe without one ends when it connects
         result = probe.dialogue.feed(probe.socket.recv(65536))
+        probe.has_reply = True
         if isinstance(result, Answer):
+            hang_up(probe.socket, result)
             self._finish(probe, result)
         elif result:
             probe.socket.send(result)
@@ -426,10 +458,13 @@ class ClientObserver(TimedObserver):
             probe.is_spare |= any(sibling in self._open_probes[probe.target] for sibling in probe.round)
         return is_ok or not probe.is_spare
 
-    def _finish(self, probe: _Probe, answer: Answer) -> None:
+    def _finish(self, probe: _Probe, answer: Answer, unfinished_login: Dialogue | None = None) -> None:
         self._open_probes[probe.target].remove(probe)
         self._loop.remove(probe.socket)
-        probe.close()
+        if unfinished_login is None:
+            probe.close()
+        else:
+            self._unfinished_logins.add(probe.socket, unfinished_login)
         if probe.target.alternatives and not self._follow_address(probe, answer.ok):
             return
         if not answer.ok and not probe.connected:

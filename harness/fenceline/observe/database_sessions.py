@@ -7,14 +7,14 @@ from __future__ import annotations
 
 import socket
 from collections.abc import Callable
-from types import SimpleNamespace
 from typing import Any, Protocol
 
 import pymysql
 
-from fenceline.model.daemon import DATABASE_USER, RECORDS_TABLE, REGISTERS_TABLE
+from fenceline.model.daemon import RECORDS_TABLE, REGISTERS_TABLE
 from fenceline.model.login import DEFAULT_LOGIN, Login
 from fenceline.observe.dialogue import Answer, Dialogue, TlsSocket
+from fenceline.observe.mysql import Connection
 from fenceline.observe.pgsql import SSL_REQUEST, PgsqlDialogue, require_tls
 from fenceline.observe.redis import RedisDialogue
 
@@ -57,21 +57,8 @@ class MysqlSession:
     )
 
     def __init__(self, sock: socket.socket, within: float, login: Login = DEFAULT_LOGIN) -> None:
-        self._connection = pymysql.Connection(
-            user=login.user or DATABASE_USER,
-            password=login.password.encode(),
-            autocommit=True,
-            defer_connect=True,
-            read_timeout=within,
-            write_timeout=within,
-            ssl_disabled=True,  # the simulation's sockets do not support PyMySQL's own TLS
-        )
+        self._connection = Connection(login, within, autocommit=True)
         self._may_create = login != DEFAULT_LOGIN  # in Fenceline's own databases, a missing table is lost data
-        if login.tls:
-            vars(self._connection).update(ssl=True, ctx=SimpleNamespace(wrap_socket=TlsSocket))
-            self._connection.client_flag |= pymysql.constants.CLIENT.SSL
-        # PyMySQL would send its pid and version, whose lengths would make runs in virtual time differ
-        self._connection._connect_attrs = {}  # type: ignore[attr-defined]
         try:
             self._connection.connect(sock)
         except pymysql.MySQLError as error:

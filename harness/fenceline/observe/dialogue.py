@@ -10,13 +10,15 @@ import contextlib
 import io
 import socket
 import ssl
-from dataclasses import dataclass
+import struct
+from dataclasses import dataclass, field, replace
 from functools import cache
 from typing import Any, Protocol
 
 import h11
 
 _MAX_BYTES = 1 << 20  # of a response body
+_ORDERLY_CLOSE = struct.pack("ii", 0, 0)  # SO_LINGER off
 _DUMMY_REQUEST = h11.Request(method="GET", target="/", headers=[("Host", "service")])
 
 
@@ -24,7 +26,8 @@ _DUMMY_REQUEST = h11.Request(method="GET", target="/", headers=[("Host", "servic
 class Answer:
     """The result of a probe. ``node`` is the node that answered, and ``status`` the protocol's status code, if any.
 
-    ``needs_login`` marks a failure in which a working server refused the probe's account.
+    ``needs_login`` marks a failure in which a working server refused the probe's account. ``farewell`` is set if the
+    server logs a connection that is reset: see ``hang_up``.
     """
 
     ok: bool
@@ -32,6 +35,17 @@ class Answer:
     status: int | None = None
     error: str | None = None
     needs_login: bool = False
+    farewell: bytes | None = field(default=None, compare=False)
+
+
+def hang_up(sock: socket.socket, answer: Answer) -> None:
+    """If ``answer`` has a farewell, send it, and make the closing of ``sock`` an orderly one."""
+    if answer.farewell is None:
+        return
+    with contextlib.suppress(OSError):  # the server may have closed the connection
+        sock.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, _ORDERLY_CLOSE)
+        if answer.farewell:
+            sock.send(answer.farewell)
 
 
 class Dialogue(Protocol):
@@ -128,7 +142,9 @@ class ReadinessDialogue:
     def feed(self, chunk: bytes) -> Answer | bytes:
         """See ``Dialogue``."""
         result = self._inner.feed(chunk)
-        return Answer(True) if isinstance(result, Answer) and result.needs_login else result
+        if isinstance(result, Answer) and result.needs_login:
+            return Answer(True, farewell=result.farewell)
+        return result
 
 
 @cache
@@ -162,12 +178,18 @@ class TlsDialogue:
                     self._tls.write(self._unsent)
                     self._unsent = b""
                 if isinstance(result := self._inner.feed(self._tls.read(65536)), Answer):
-                    return result
+                    return self._with_encrypted_farewell(result)
                 self._unsent = result
         except ssl.SSLWantReadError:
             return self._outgoing.read()
         except ssl.SSLError as error:
             raise ValueError(f"TLS: {error.reason}") from error
+
+    def _with_encrypted_farewell(self, answer: Answer) -> Answer:
+        if not answer.farewell:
+            return answer
+        self._tls.write(answer.farewell)
+        return replace(answer, farewell=self._outgoing.read())
 
 
 class TlsSocket(io.RawIOBase):

@@ -1,142 +1,180 @@
-"""The MySQL and MariaDB probe: connect, log in, and query the server's host name.
+"""The MySQL and MariaDB probe: connect, log in, and query the server's host name. PyMySQL speaks the protocol.
 
-The packets follow the client/server protocol (mariadb.com/kb, "0 - Packet" to "Result Set Packets"), and PyMySQL parses
-them. PyMySQL's own connections are not used, because they block: 100 threads per second would make the observers'
-timestamps inexact.
+PyMySQL blocks, and 100 threads per second would make the observers' timestamps inexact. So each probe runs it in a
+greenlet, on a socket in memory that switches back to the observers' loop whenever it has nothing to read.
 """
 
 from __future__ import annotations
 
-import struct
+import io
+from dataclasses import replace
+from functools import partial
+from types import SimpleNamespace
+from typing import Any
 
-from pymysql._auth import scramble_caching_sha2, scramble_native_password  # type: ignore[import-not-found]
-from pymysql.err import MySQLError
-from pymysql.protocol import MysqlPacket
+import pymysql
+from greenlet import getcurrent, greenlet
+from pymysql.constants import CLIENT, CR
 
 from fenceline.model.daemon import DATABASE_USER
 from fenceline.model.login import DEFAULT_LOGIN, Login
-from fenceline.observe.dialogue import Answer, TlsDialogue
+from fenceline.observe.dialogue import Answer, TlsSocket
 
-_PROTOCOL_41, _SSL, _SECURE_CONNECTION, _PLUGIN_AUTH = 0x200, 0x800, 0x8000, 0x80000  # capabilities
-_NATIVE = b"mysql_native_password"
-_SCRAMBLERS = {_NATIVE: scramble_native_password, b"caching_sha2_password": scramble_caching_sha2}
-#: The two further messages of caching_sha2_password: the password was right, or the server needs it in plain text.
-_IS_CACHED, _IS_NOT_CACHED = b"\x01\x03", b"\x01\x04"
-_SSL_REQUEST_BYTES = 32  # it is the beginning of the login
-_UTF8MB4 = 45  # the id of the collation utf8mb4_general_ci
-_MAX_GREETING_BYTES = 512
-_GREETING, _LOGIN_RESULT, _FIRST_ROW = 0, 1, 5  # positions among the server's packets
-_MAX_BYTES = 1 << 16  # of the whole dialogue
-#: Access denied (twice), host not allowed, and authentication method not supported ("MariaDB Error Code Reference").
-_LOGIN_ERRORS = (1045, 1698, 1130, 1251)
+PORT = 3306
+PROCESS_PREFIXES = ("mysql", "mariadb")
+_MAX_BYTES = 1 << 20  # of the whole dialogue
+#: Access denied (twice), host not allowed, the account's plug-in is not loaded, and TLS is required ("MySQL Error
+#: Message Reference"); and PyMySQL lacks the account's plug-in.
+_LOGIN_ERRORS = (1045, 1698, 1130, 1524, 3159, CR.CR_AUTH_PLUGIN_CANNOT_LOAD)
 _QUERY = "SELECT @@hostname"
+#: The sequence number and the first byte of the packet in which the server asks for another authentication plug-in.
+_SWITCH_REQUEST = b"\x02\xfe"
 
 
-def packet(sequence: int, payload: bytes) -> bytes:
-    """Return ``payload`` framed as a packet."""
-    return struct.pack("<I", len(payload) | sequence << 24) + payload
+class Connection(pymysql.Connection):
+    """PyMySQL's connection for ``login``. Call ``connect`` with a connected socket, which may be the simulation's.
+
+    Each reply may take ``within`` seconds. ``autocommit`` is the server's own setting if it is None.
+    """
+
+    def __init__(self, login: Login, within: float | None = None, autocommit: bool | None = None) -> None:
+        super().__init__(
+            user=login.user or DATABASE_USER,
+            password=login.password.encode(),
+            autocommit=autocommit,
+            defer_connect=True,
+            read_timeout=within,
+            write_timeout=within,
+            ssl_disabled=True,  # PyMySQL's own TLS needs a socket of the host
+        )
+        if login.tls:
+            vars(self).update(ssl=True, _ssl_required=True, ctx=SimpleNamespace(wrap_socket=TlsSocket))
+            self.client_flag |= CLIENT.SSL
+        # PyMySQL would send its pid and version, whose lengths would make runs in virtual time differ
+        self._connect_attrs: dict[str, str] = {}
+
+    def set_character_set(self, charset: str, collation: str | None = None) -> None:
+        """Do nothing. The login names the character set, and a further round trip would delay every probe."""
+
+
+class UnknownUser:
+    """The user name of a probe that has no account.
+
+    MySQL gives each unknown name a random authentication plug-in, and keeps it until a restart (``decoy_user`` in
+    sql_authentication.cc). With a deprecated plug-in it logs a warning for each login. So the name changes until the
+    server asks for its default plug-in.
+    """
+
+    def __init__(self) -> None:
+        self._number = 0
+
+    @property
+    def name(self) -> str:
+        """The name for the next probe."""
+        return f"{DATABASE_USER}{self._number or ''}"
+
+    def give_up(self, name: str) -> None:
+        """Choose another name, unless another probe has already given up ``name``."""
+        if name == self.name:
+            self._number += 1
+
+
+class _MemorySocket(io.RawIOBase):
+    """What PyMySQL needs of a socket. Without anything to read, it switches to the parent of the current greenlet."""
+
+    def __init__(self) -> None:
+        self.received = bytearray()
+        self.unsent: list[bytes] = []
+
+    def take_unsent(self) -> bytes:
+        data = b"".join(self.unsent)
+        self.unsent.clear()
+        return data
+
+    def sendall(self, data: bytes) -> None:
+        self.unsent.append(data)
+
+    def recv(self, size: int) -> bytes:
+        while not self.received:
+            parent = getcurrent().parent
+            assert parent is not None
+            parent.switch()
+        data = bytes(self.received[:size])
+        del self.received[:size]
+        return data
+
+    def readinto(self, buffer: Any) -> int:
+        data = self.recv(len(buffer))
+        buffer[: len(data)] = data
+        return len(data)
+
+    def readable(self) -> bool:
+        return True
+
+    def makefile(self, _mode: str) -> io.BufferedReader:
+        return io.BufferedReader(self)
+
+    def settimeout(self, _seconds: float | None) -> None:
+        """Do nothing: the observer times the probe."""
 
 
 class MysqlDialogue:
     """Read the greeting, log in, and run ``request`` (default: ``SELECT @@hostname``).
 
-    The query must return exactly one column and at least one row. Its first value is taken as the node's name.
+    The query must return a row, whose first value is taken as the node's name. With ``unknown_user``, that is the user.
     """
 
     opening = b""
 
-    def __init__(self, service: str, request: str | None = None, login: Login = DEFAULT_LOGIN) -> None:
-        self._login = login
-        self._query = b"\x03" + (request or _QUERY).encode()  # COM_QUERY
-        self._raw = b""
-        self._seen = 0  # packets: greeting, OK, count of columns, column, EOF, row
+    def __init__(
+        self,
+        service: str,
+        request: str | None = None,
+        login: Login = DEFAULT_LOGIN,
+        unknown_user: UnknownUser | None = None,
+    ) -> None:
+        self._unknown_user = unknown_user
+        self._login = Login(user=unknown_user.name) if unknown_user else login
+        self._socket = _MemorySocket()
+        self._received_bytes = 0
+        self._was_challenged = False
+        # It must not refer to this object: the garbage collector never frees a waiting greenlet in a cycle.
+        self._client = greenlet(partial(_ask, self._socket, self._login, request or _QUERY))
 
     def feed(self, chunk: bytes) -> Answer | bytes:
         """See ``Dialogue``."""
         if not chunk:
-            raise ValueError(f"the connection was closed after {self._seen} packets")
-        self._raw += chunk
-        if len(self._raw) > _MAX_BYTES:
+            raise ValueError("the connection was closed before MySQL had answered")
+        self._received_bytes += len(chunk)
+        if self._received_bytes > _MAX_BYTES:
             raise ValueError("not an answer of MySQL: too long")
-        to_send = b""
-        while len(self._raw) >= 4:  # a packet's header: three bytes of length, and its sequence number
-            length = int.from_bytes(self._raw[:3], "little")
-            if self._seen == _GREETING and length > _MAX_GREETING_BYTES:
-                raise ValueError(f"not a greeting of MySQL: {self._raw[:40]!r}")
-            if len(self._raw) < 4 + length:
-                break
-            sequence, body = self._raw[3], self._raw[4 : 4 + length]
-            self._raw = self._raw[4 + length :]
-            try:
-                result = self._handle_packet(sequence, MysqlPacket(body, "utf-8"))
-            except MySQLError as error:
-                return Answer(
-                    False, error=f"error {error.args[0]}: {error.args[1]}", needs_login=error.args[0] in _LOGIN_ERRORS
-                )
-            except (AssertionError, IndexError, struct.error) as error:
-                raise ValueError(f"not an answer of MySQL: {body[:40]!r}") from error
-            if isinstance(result, Answer):
-                return result
-            to_send += result
-        return to_send
-
-    def _handle_packet(self, sequence: int, body: MysqlPacket) -> Answer | bytes:
-        if body.is_error_packet():
-            body.raise_for_error()
-        index, self._seen = self._seen, self._seen + 1
-        if index == _GREETING:
-            if body.get_all_data()[:1] != b"\x0a":  # protocol version 10
-                raise ValueError(f"not a greeting of MySQL: {body.get_all_data()[:40]!r}")
-            return packet(sequence + 1 + self._login.tls, self._login_for(body.get_all_data()))
-        if index == _LOGIN_RESULT:
-            if (reply := self._continue_login(body.get_all_data())) is not None:
-                self._seen -= 1
-                return reply and packet(sequence + 1, reply)
-            if not body.is_ok_packet():
-                raise ValueError(f"the login was not answered by OK: {body.get_all_data()[:40]!r}")
-            return packet(0, self._query)
-        if index < _FIRST_ROW:
-            return b""
-        return Answer(True, body.read_length_coded_string().decode())
-
-    def _login_for(self, greeting: bytes) -> bytes:
-        password = self._login.password.encode()
-        capabilities = _PROTOCOL_41 | _SECURE_CONNECTION | _SSL * self._login.tls | _PLUGIN_AUTH * bool(password)
-        head = struct.pack("<IIB23x", capabilities, _MAX_BYTES, _UTF8MB4)
-        head += (self._login.user or DATABASE_USER).encode() + b"\0"
-        if not password:
-            return head + b"\0"
-        after_version = greeting.partition(b"\0")[2]
-        scrambled = scramble_native_password(password, after_version[4:12] + after_version[31:43])
-        return head + bytes([len(scrambled)]) + scrambled + _NATIVE + b"\0"
-
-    def _continue_login(self, challenge: bytes) -> bytes | None:
-        """Return the payload that answers ``challenge``, which may be empty. None if it is no challenge."""
-        password = self._login.password.encode()
-        plugin, _, salt = challenge[1:].partition(b"\0")
-        if password and challenge[:1] == b"\xfe" and plugin in _SCRAMBLERS:  # the request to switch the plug-in
-            return bytes(_SCRAMBLERS[plugin](password, salt[:20]))
-        if challenge == _IS_NOT_CACHED and not self._login.tls:
-            raise ValueError("caching_sha2_password needs a login with tls: true")
-        return {_IS_CACHED: b"", _IS_NOT_CACHED: password + b"\0"}.get(challenge)
+        self._socket.received += chunk
+        self._was_challenged |= chunk[3:5] == _SWITCH_REQUEST
+        self._client.parent = getcurrent()
+        try:
+            answer = self._client.switch()
+        except Exception as error:  # PyMySQL trusts its server, so a malformed packet raises almost anything
+            raise ValueError(f"not an answer of MySQL: {chunk[:40]!r}") from error
+        if not isinstance(answer, Answer):
+            return self._socket.take_unsent()
+        if self._unknown_user and answer.needs_login and self._was_challenged:
+            self._unknown_user.give_up(self._login.user)
+        return replace(answer, farewell=self._socket.take_unsent())
 
 
-class MysqlTlsDialogue:
-    """Lets ``inner`` read the greeting, and then speaks it over TLS."""
-
-    opening = b""
-
-    def __init__(self, inner: MysqlDialogue) -> None:
-        self._inner = inner
-        self._tls: TlsDialogue | None = None
-
-    def feed(self, chunk: bytes) -> Answer | bytes:
-        """See ``Dialogue``."""
-        if self._tls:
-            return self._tls.feed(chunk)
-        login = self._inner.feed(chunk)
-        if isinstance(login, Answer) or not login:
-            return login
-        self._inner.opening = login
-        self._tls = TlsDialogue(self._inner, None)
-        return packet(1, login[4 : 4 + _SSL_REQUEST_BYTES]) + self._tls.opening
+def _ask(sock: Any, login: Login, query: str) -> Answer:
+    """Log in, run ``query``, and log out. MariaDB logs a warning about each session that ends otherwise."""
+    try:
+        with Connection(login) as connection:
+            connection.connect(sock)
+            cursor = connection.cursor()
+            cursor.execute(query)
+            row = cursor.fetchone()
+    except pymysql.MySQLError as error:
+        if len(error.args) < 2:  # it has no code, because the protocol was violated
+            raise
+        code, text = error.args[:2]
+        return Answer(False, error=f"error {code}: {text}", needs_login=code in _LOGIN_ERRORS)
+    if row is None:
+        return Answer(False, error="the query returned no row")
+    return Answer(True, row[0].decode(errors="replace") if isinstance(row[0], bytes) else str(row[0]))

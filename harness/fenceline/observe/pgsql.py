@@ -24,6 +24,7 @@ _MAX_BYTES = 1 << 20  # of the whole dialogue
 #: The first byte of each message that a server may send, and the four that the probe acts on.
 _SERVER_MESSAGES = b"RSKZTDCIENAG"
 _ERROR, _AUTHENTICATION, _DATA_ROW, _READY_FOR_QUERY = b"E", b"R", b"D", b"Z"
+_TERMINATE = b"X"
 #: Invalid authorization, invalid password, and no such database (the manual's "PostgreSQL Error Codes").
 _LOGIN_ERRORS = ("28000", "28P01", "3D000")
 
@@ -88,7 +89,8 @@ class PgsqlDialogue:
             self._first_column = body[6 : 6 + length].decode(errors="replace") if length >= 0 else None
         if kind == _READY_FOR_QUERY:
             if self._is_query_sent:
-                return Answer(False, error=self._error) if self._error else Answer(True, self._first_column)
+                node = None if self._error else self._first_column
+                return Answer(not self._error, node, error=self._error, farewell=message(_TERMINATE, b""))
             self._is_query_sent = True
             return self._query
         return b""
@@ -97,7 +99,9 @@ class PgsqlDialogue:
         if method in (_OK, _SASL_FINAL):
             return b""
         if not self._password:
-            return Answer(False, error="PostgreSQL wants a password: give the application a login", needs_login=True)
+            # As libpq does, leave without a word. The server logs anything else as a failed login.
+            error = "PostgreSQL wants a password: give the application a login"
+            return Answer(False, error=error, needs_login=True, farewell=b"")
         if method == _SASL:
             first = b"n,," + _SCRAM_FIRST
             return message(b"p", b"SCRAM-SHA-256\0" + struct.pack("!I", len(first)) + first)

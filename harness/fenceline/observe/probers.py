@@ -8,7 +8,7 @@ from dataclasses import dataclass
 from fenceline.model.login import DEFAULT_LOGIN, Login
 from fenceline.observe.command import CommandDialogue
 from fenceline.observe.dialogue import Dialogue, HttpDialogue, ReadinessDialogue, TlsDialogue
-from fenceline.observe.mysql import MysqlDialogue, MysqlTlsDialogue
+from fenceline.observe.mysql import MysqlDialogue, UnknownUser
 from fenceline.observe.pgsql import PgsqlDialogue, PgsqlTlsDialogue
 from fenceline.observe.redis import RedisDialogue
 
@@ -27,8 +27,10 @@ class Prober:
     interval: float = 0.008
 
 
-def _readiness_dialogue(service: str, protocol: str | None) -> Dialogue:
-    return ReadinessDialogue(MysqlDialogue(service) if protocol == "mysql" else PgsqlDialogue(service))
+def _readiness_dialogue(service: str, protocol: str | None, unknown_user: UnknownUser | None = None) -> Dialogue:
+    if protocol == "mysql":
+        return ReadinessDialogue(MysqlDialogue(service, unknown_user=unknown_user))
+    return ReadinessDialogue(PgsqlDialogue(service))
 
 
 PROBERS: dict[str, Prober] = {
@@ -48,14 +50,24 @@ PROBERS: dict[str, Prober] = {
 TLS_INTERVAL_S = 0.100
 
 
-def make_dialogue(service: str, protocol: str, request: str | None, login: Login = DEFAULT_LOGIN) -> Dialogue | None:
-    """Return the dialogue of one probe, or None if connecting is the whole probe. Only a database takes a ``login``."""
+def make_dialogue(
+    service: str,
+    protocol: str,
+    request: str | None,
+    login: Login = DEFAULT_LOGIN,
+    unknown_user: UnknownUser | None = None,
+) -> Dialogue | None:
+    """Return the dialogue of one probe, or None if connecting is the whole probe.
+
+    Only a database takes a ``login``. ``unknown_user`` is for the protocol "ready".
+    """
+    if protocol == "ready":
+        return _readiness_dialogue(service, request, unknown_user)
     if protocol == "pgsql":
         pgsql = PgsqlDialogue(service, request, login)
         return PgsqlTlsDialogue(pgsql) if login.tls else pgsql
     if protocol == "mysql":
-        mysql = MysqlDialogue(service, request, login)
-        return MysqlTlsDialogue(mysql) if login.tls else mysql
+        return MysqlDialogue(service, request, login)
     if protocol == "redis":
         redis = RedisDialogue(service, request, login)
         return TlsDialogue(redis, None) if login.tls else redis

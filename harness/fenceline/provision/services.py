@@ -250,7 +250,7 @@ class Services:
                 entry["probe_port"] = ADDRESS_PROBE_PORT
             return
         entry = min(listening, key=lambda each: each["port"] not in _WEB_PORTS)
-        scheme = holder.probe_scheme(vip or "localhost", entry["port"])
+        scheme = holder.probe_scheme(vip or "localhost", entry["port"], entry.get("process", ""))
         is_http = scheme == "http" or entry["port"] == _WEB_PORTS[0] or (scheme is None and entry["port"] != 443)
         entry["probe"] = {"http": "/"} if is_http else _PROBES.get(scheme or "", {"tcp": UNCONFIRMED})
         if is_http and scheme != "http":

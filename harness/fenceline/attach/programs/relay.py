@@ -19,6 +19,7 @@ import time
 IDLE_TIMEOUT_S = 25
 MAX_READ_BYTES = 1 << 20
 PROBE_TIMEOUT_S = 1.0
+GREETING_TIMEOUT_S = 2.0
 #: A frozen node still needs these processes to accept a login and to be thawed.
 NEVER_FROZEN = (
     *("ssh", "sudo", "systemd", "(sd-pam)", "dbus", "agetty"),
@@ -132,6 +133,13 @@ def uses_fanotify(pid):
     return False
 
 
+def greeting(address, port):
+    """Return the text that a server sends first, if it does so without being asked."""
+    with contextlib.suppress(OSError), socket.create_connection((address, port), GREETING_TIMEOUT_S) as connection:
+        return {"text": connection.recv(512).decode("latin-1")}
+    return {"text": ""}
+
+
 def start_probes(targets):
     """Probe each of ``targets``, which have service, address, port and interval_s.
 
@@ -186,7 +194,7 @@ def request_error(target, result):
     return None if status == [b"200"] else "status " + b"".join(status).decode("latin-1")
 
 
-OPERATIONS = {function.__name__: function for function in (run, poll, release, freeze, thaw, start_probes)}
+OPERATIONS = {function.__name__: function for function in (run, poll, release, freeze, thaw, greeting, start_probes)}
 has_ended = threading.Event()
 
 

@@ -173,7 +173,8 @@ class _Mapper:
         if port is None:
             return entry
         servers, host = [holder] if vip else self._members.values(), vip or EACH_NODE
-        scheme, *others = {server.probe_scheme(vip or "localhost", port) for server in servers}
+        process = listener.process if listener else ""
+        scheme, *others = {server.probe_scheme(vip or "localhost", port, process) for server in servers}
         is_web = scheme in ("http", "https")
         # Only the user may choose a probe that just connects.
         if (is_web or (scheme in DATABASE_PROTOCOLS and not self._probe_host)) and not others:
