@@ -13,7 +13,7 @@ import yaml
 from fenceline.core.paths import replace_file
 from fenceline.diagnosis.links import VIOLATION
 from fenceline.diagnosis.merged_log import LogLine, merged_log
-from fenceline.diagnosis.result_text import violations
+from fenceline.diagnosis.result_text import headline, outage_text, violations
 from fenceline.diagnosis.run_record import RunRecord, load_run_record
 from fenceline.model.log_format import LEVELS
 from fenceline.model.topology import Topology
@@ -25,8 +25,9 @@ from fenceline.report.explanation.terminal import opening_of
 from fenceline.report.pages import render, template_file
 from fenceline.report.tables import data_loss_texts, redundancy_text
 from fenceline.report.timeline import timeline_svg, write_timeline
+from fenceline.report.viewer.steps import step_rows, unreached_steps
 from fenceline.report.viewer.trace import TRACE_FILE, trace_of
-from fenceline.report.viewer.tracks import Track, legend_of, proofs_of, step_bars, tracks_of
+from fenceline.report.viewer.tracks import Track, legend_of, proofs_of, tracks_of
 
 PAGE = "report.html"
 
@@ -48,18 +49,21 @@ def write_run_files(run: RunRecord) -> Path:
     tracks, lines = tracks_of(run), merged_log(run)
     replace_file(run.folder / TRACE_FILE, _compressed(trace_of(run, tracks, lines)))
     account = explain(run)
+    opening = opening_of(run, account)
     changes = (run.facts.get("given") or {}).get("changes")
     page = render(
         "run.html.j2",
         run=run,
         name=lanes.scenario_of(history.events).name or run.folder.name,
-        opening=opening_of(run, account),
+        opening=opening,
+        downtime=[text for text in _downtime_texts(run) if text not in " ".join(opening)],
         summary=_summary(run),
         legend=legend_of(tracks),
         proofs=proofs_of(run),
         links=[link for link in account.links if link.stage != VIOLATION],
         commands=next_commands(run),
-        steps=step_bars(run),
+        steps=step_rows(history),
+        unreached_steps=unreached_steps(run.facts),
         changes=yaml.safe_dump(changes, sort_keys=False) if changes else "",
         picture=picture,
         topology=yaml.safe_dump(_without_defaults(history.topology), sort_keys=False),
@@ -68,14 +72,24 @@ def write_run_files(run: RunRecord) -> Path:
         styles=template_file("uplot/uPlot.min.css") + template_file("viewer.css"),
         scripts=[
             f"/*\n{template_file('uplot/LICENSE')}*/\n{template_file('uplot/uPlot.iife.min.js')}",
-            template_file("viewer.js"),
+            *map(template_file, ("viewer_log.js", "viewer_timeline.js", "viewer.js")),
         ],
     )
     return replace_file(run.folder / PAGE, page)
 
 
+def _downtime_texts(run: RunRecord) -> list[str]:
+    """Describe the worst failover, and the worst incident of the final healing, which is no failover."""
+    judgement = run.judgement
+    healing = [incident for incident in judgement.incidents if incident.healing]
+    texts = [headline(judgement, run.history.has("reply"))] if judgement.failovers or not healing else []
+    if healing:
+        texts.append(outage_text(max(healing, key=lambda incident: (incident.end_ns is None, incident.seconds))))
+    return texts
+
+
 def _summary(run: RunRecord) -> list[str]:
-    """Return the figures and the caveats that the opening sentences leave out. The downtime has a lane."""
+    """Return the other figures and the caveats that the opening sentences leave out."""
     judgement = run.judgement
     opens_with_caveat = judgement.verdict is Verdict.PASS and judgement.caveat and not violations(judgement)
     reason = judgement.reason.removeprefix(f"{judgement.caveat}; ") if opens_with_caveat else judgement.reason

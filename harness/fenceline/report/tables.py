@@ -150,16 +150,17 @@ def redundancy_text(judgement: Judgement) -> str:
     redundancy = judgement.figures.get("redundancy")
     if not redundancy:
         return ""
-    if redundancy["restored_s"] is None:
-        return (
-            f"the cluster lacked redundancy for at least {redundancy['seconds']:.1f} s, and was not seen to regain it"
-        )
     longest_s, bound_s, after_heal_s = redundancy["seconds"], redundancy["plus_minus"], redundancy.get("after_heal_s")
-    if bound_s > _MAX_REDUNDANCY_BOUND_S:
-        return f"the cluster lacked redundancy for between {max(0, longest_s - bound_s):.1f} s and {longest_s:.1f} s"
-    return f"the cluster lacked redundancy for {longest_s:.1f} s ± {bound_s:.1f} s" + (
-        f", of which {after_heal_s:.1f} s followed the last healing" if after_heal_s is not None else ""
-    )
+    if redundancy["restored_s"] is None:
+        length, remark = f"at least {longest_s:.1f} s", ", and was not seen to regain it"
+    elif bound_s > _MAX_REDUNDANCY_BOUND_S:
+        length, remark = f"between {max(0, longest_s - bound_s):.1f} s and {longest_s:.1f} s", ""
+    else:
+        length = f"{longest_s:.1f} s ± {bound_s:.1f} s"
+        remark = "" if after_heal_s is None else f", of which {after_heal_s:.1f} s followed the last healing"
+    if skipped_s := redundancy.get("skipped_boot_s"):
+        length += f" ({longest_s - skipped_s:.1f} s in this run, and {skipped_s:.1f} s of boot time that it skipped)"
+    return f"the cluster lacked redundancy for {length}{remark}"
 
 
 def gap_text(outage: Outage) -> str:

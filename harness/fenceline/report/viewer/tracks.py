@@ -10,22 +10,24 @@ from fenceline.diagnosis.links import timed_decisions
 from fenceline.diagnosis.merged_log import filled
 from fenceline.diagnosis.result_text import outage_text, violation_text, violations
 from fenceline.diagnosis.run_record import RunRecord
-from fenceline.judge.expectations.decision import outcomes
-from fenceline.judge.timeline.intervals import Span
+from fenceline.judge.timeline.intervals import Span, to_ns
 from fenceline.judge.timeline.registers import describe_operation
-from fenceline.model.event import Append, RegisterOperation, Reply, Request, Step
+from fenceline.model.event import Append, BootSkipped, RegisterOperation, Reply, Request
 from fenceline.model.stack import NO_QUORUM
-from fenceline.model.verdict import Incident, Verdict
+from fenceline.model.verdict import Incident
 from fenceline.report.drawing import lanes, palette
 from fenceline.report.stats import Duration
-from fenceline.report.tables import detail_text
+from fenceline.report.tables import detail_text, redundancy_text
 from fenceline.report.viewer.holders import Holders, holders_of
+from fenceline.report.viewer.steps import step_rows
 
 #: Colours as (fill, text).
 Colours = tuple[str, str]
 _BAD, _GOOD, _PLAIN = (palette.FLAG, "#ffffff"), ("#a9d3a0", palette.INK), ("#d5dfe9", palette.INK)
 _FAULT, _GREY, _SEVERAL = ("#f0cf87", palette.INK), ("#e4e6e9", palette.INK), ("#66717d", "#ffffff")
 _MARK = (palette.INK, "#ffffff")
+#: A smaller difference between two figures does not show in tenths of a second.
+_SHOWN_S = 0.1
 #: The colours of the nodes that hold a resource. Dark and light alternate, so that a hand-over shows in greyscale.
 _HOLDERS = [
     ("#1f5fb0", "#ffffff"),
@@ -77,6 +79,7 @@ def tracks_of(run: RunRecord) -> list[Track]:
         *packed(_service_lanes(run)),
         # Each violation has its own row, so that there is room for its label.
         Track("checks", "violations", [[bar] for bar in _violation_bars(run)]),
+        Track("checks", "redundancy", [_redundancy_bars(run)]),
         *packed(("proof", check, bars) for check, bars in proofs_of(run).items()),
         *packed(_node_lanes(run)),
     ]
@@ -93,26 +96,12 @@ def legend_of(tracks: list[Track]) -> dict[str, dict[str, str]]:
 
 
 def step_bars(run: RunRecord) -> list[Bar]:
-    """Return a bar for each step, with a ``detail`` unless it passed. The log is opened during the first step."""
-    bars: list[Bar] = []
-    start_ns = run.history.start_ns
-    # The closed log may fail a step that had seen nothing wrong.
-    unmet = [(each, outcome) for each, outcome in outcomes(run.history) if outcome.verdict is not Verdict.PASS]
-    for event in run.history.of(Step):
-        status, error = event.status, event.error
-        if status == "begin":
-            start_ns = event.t_ns
-        else:
-            number = str(len(bars) + 1)
-            label = f"{number}. {filled('{text}', event)}"
-            late = (
-                outcome.message
-                for each, outcome in unmet
-                if each.text == event.text and start_ns <= each.begun_ns <= event.t_ns
-            )
-            detail = next(late, "") if status == "passed" else f"{status}: {error}" if error else str(status)
-            bars.append(Bar(start_ns, event.t_ns, label, _BAD if detail else _PLAIN, detail, number))
-    return bars
+    """Return a bar for each step, with a ``detail`` unless it passed."""
+    colours = {"passed": _PLAIN, "failed": _BAD, "undecided": _FAULT}
+    return [
+        Bar(row.span.start_ns, row.span.end_ns, row.label, colours[row.status], row.detail, str(row.number))
+        for row in step_rows(run.history)
+    ]
 
 
 def proofs_of(run: RunRecord) -> dict[str, list[Bar]]:
@@ -137,14 +126,35 @@ def _operation_bar(run: RunRecord, operation: RegisterOperation) -> Bar:
 
 
 def _violation_bars(run: RunRecord) -> list[Bar]:
-    """Return a bar for each violated check. It spans the incident that began with the violation, if any."""
+    """Return a bar for each violated check. It spans the incident that began with the violation, if any.
+
+    That of the steps lasts from the violation until the step noticed it.
+    """
     bars = []
+    failed_step = next((row for row in step_rows(run.history) if row.status == "failed"), None)
     for result in violations(run.judgement):
         at_ns = result.at_ns or run.history.end_ns
+        if result.check == "steps" and failed_step:
+            start_ns = min(at_ns, failed_step.violation.end_ns) if failed_step.violation else at_ns
+            bars.append(Bar(start_ns, at_ns, f"step {failed_step.number}", _BAD, violation_text(result)))
+            continue
         spans = map(run.history.span_of, run.judgement.incidents)
         end_ns = next((span.end_ns for span in spans if span.start_ns == at_ns), at_ns)
         bars.append(Bar(at_ns, end_ns, result.check, _BAD, violation_text(result)))
     return bars
+
+
+def _redundancy_bars(run: RunRecord) -> list[Bar]:
+    """Return a bar for the time without redundancy. The boot time that the run skipped has no length on the axis."""
+    figure = run.judgement.figures.get("redundancy")
+    if not figure:
+        return []
+    skipped_s = figure.get("skipped_boot_s", 0.0)
+    seen_s = figure["seconds"] - skipped_s
+    start_ns = run.history.start_ns + to_ns(figure["lost_s"])
+    short = f"{'≥ ' if figure['restored_s'] is None else ''}{seen_s:.1f} s"
+    label = f"none for {short}" + (f" + {skipped_s:.1f} s of skipped boot time" if skipped_s else "")
+    return [Bar(start_ns, start_ns + to_ns(seen_s), label, _FAULT, redundancy_text(run.judgement), short)]
 
 
 def _fault_bars(run: RunRecord) -> Iterator[Bar]:
@@ -199,7 +209,15 @@ def _downtime_bars(run: RunRecord, service: str) -> Iterator[Bar]:
     for incident in (incident for incident in run.judgement.incidents if incident.service == service):
         span, is_over = run.history.span_of(incident), incident.end_ns is not None
         short = f"{Duration(incident.seconds, is_over).text()} s"
-        label = f"{short} ± {incident.plus_minus:.2f} s" if is_over else f"{short}, did not come back"
+        if not is_over:
+            label = f"{short}, did not come back"
+        elif incident.uncharged_s > incident.plus_minus:
+            label = f"{short}, or up to {incident.uncharged_s:.1f} s more on real CPUs"
+        else:
+            label = f"{short} ± {incident.plus_minus:.2f} s"
+        if span.seconds - incident.seconds > _SHOWN_S:  # some requests succeeded meanwhile
+            short = f"{short} of {span.seconds:.1f} s"
+            label += f", spread over {span.seconds:.1f} s"
         label += f", budget {run.history.topology.services[service].failover_budget:g} s"
         yield Bar(span.start_ns, span.end_ns, label, _BAD, outage_text(incident), short)
 
@@ -244,12 +262,19 @@ def _node_lanes(run: RunRecord) -> Iterator[tuple[str, str, Iterable[Bar]]]:
     membership = "members" if topology.stack.quorum is NO_QUORUM else "quorum, members"
     for node in (node for node in dict.fromkeys([*owners, *targets, *topology.nodes]) if node in shown):
         yield node, "power", _state_bars(lanes.power_spans(history, node))
+        yield node, "boot", map(_skipped_boot_bar, history.of(BootSkipped, node))
         yield node, "cables", _state_bars(lanes.link_spans(history, node))
         yield node, membership, _state_bars(lanes.quorum_spans(history, node))
         for lane in ("transitions", "fencing", "operations", "VRRP"):
             yield node, lane, [bar for on, name, bar in decided if (on, name) == (node, lane)]
         for resource in lanes.replicas(history):
             yield node, f"DRBD {resource}", _state_bars(lanes.drbd_spans(history, node, resource))
+
+
+def _skipped_boot_bar(skip: BootSkipped) -> Bar:
+    return Bar(
+        skip.t_ns, skip.t_ns, f"{skip.seconds:.1f} s skipped", _MARK, f"{skip.seconds:.1f} s of the boot were skipped"
+    )
 
 
 def _state_bars(spans: list[lanes.Span]) -> list[Bar]:
