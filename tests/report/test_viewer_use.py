@@ -197,8 +197,8 @@ def test_the_figures_of_a_passed_run_agree_with_its_timeline(visit, passed):
     )
     bars = page.evaluate("Object.fromEntries(viewer.timeline.rows.map(row => [row.track.name, row.bars[0]]))")
     assert total_s == pytest.approx(seen_s + skipped_s, abs=0.11)
-    assert seen_s == pytest.approx(bars["redundancy"]["end"] - bars["redundancy"]["start"], abs=0.06)
-    assert bars["redundancy"]["end"] <= page.evaluate("viewer.timeline.data.end") < total_s
+    assert seen_s == pytest.approx(bars["no redundancy"]["end"] - bars["no redundancy"]["start"], abs=0.06)
+    assert bars["no redundancy"]["end"] <= page.evaluate("viewer.timeline.data.end") < total_s
     assert bars["boot"]["label"] == f"{skipped_s} s skipped"
     assert banner.count(f"web was down for {bars['downtime']['end'] - bars['downtime']['start']:.2f} s") == 1
 
@@ -253,6 +253,16 @@ def test_the_viewer_works_in_a_sandboxed_frame(visit, late_failover, tmp_path):
     frame.locator("#steps .violation").click()
     expect(frame.locator("#count")).to_contain_text("from 27.522 s to 30.522 s")
     expect(frame.locator("#picture svg").first).to_be_hidden()
+
+
+@pytest.mark.parametrize("width", [1280, 800])
+def test_a_frame_that_follows_the_height_of_the_page_stops_growing(visit, late_failover, width):
+    page, heights = visit(late_failover, width), []
+    page.add_style_tag(content="#tables { content-visibility: visible }")
+    for height in (10_000, 20_000):
+        page.set_viewport_size({"width": width, "height": height})
+        heights.append(page.locator("body").bounding_box()["height"])
+    assert heights[0] == heights[1] < 10_000
 
 
 def test_without_scripts_the_page_has_the_picture_and_no_dead_control(visit, late_failover):

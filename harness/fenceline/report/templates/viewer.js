@@ -14,6 +14,7 @@ async function loadData() {
 
 // The page is written for a reader without scripts. This shows the parts that need them.
 function makeInteractive() {
+  element("no-script").remove();
   element("picture").open = false;
   element("files").before(element("picture"));
   element("screen").className = "interactive";

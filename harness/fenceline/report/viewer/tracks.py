@@ -79,7 +79,7 @@ def tracks_of(run: RunRecord) -> list[Track]:
         *packed(_service_lanes(run)),
         # Each violation has its own row, so that there is room for its label.
         Track("checks", "violations", [[bar] for bar in _violation_bars(run)]),
-        Track("checks", "redundancy", [_redundancy_bars(run)]),
+        Track("checks", "no redundancy", [_redundancy_bars(run)]),
         *packed(("proof", check, bars) for check, bars in proofs_of(run).items()),
         *packed(_node_lanes(run)),
     ]
@@ -153,7 +153,7 @@ def _redundancy_bars(run: RunRecord) -> list[Bar]:
     seen_s = figure["seconds"] - skipped_s
     start_ns = run.history.start_ns + to_ns(figure["lost_s"])
     short = f"{'≥ ' if figure['restored_s'] is None else ''}{seen_s:.1f} s"
-    label = f"none for {short}" + (f" + {skipped_s:.1f} s of skipped boot time" if skipped_s else "")
+    label = short + (f" + {skipped_s:.1f} s of skipped boot time" if skipped_s else "")
     return [Bar(start_ns, start_ns + to_ns(seen_s), label, _FAULT, redundancy_text(run.judgement), short)]
 
 
