@@ -38,7 +38,7 @@ _QUALIFIED_NAME = re.compile(r"(api_?key|access_?key|token|db_?pass|^pass)_")
 _HARMLESS_NAME = re.compile(
     r"(file|script|path|dir|method|type|prot|timeout|encryption|program|command|cmd|backend|length|check|chat|sync|"
     r"server|name|enable|empty|authentication|bypass|secauth|apiauth|lifetime|policy)$|^(old)?pwd_?dir|^chpasswd$|"
-    r"(proxy|cgi|wsgi|grpc|memcached)_?pass$|(transition|operation|pub|public|cache|hash|sort|reservation|ssl)_?key$"
+    r"(proxy|cgi|wsgi|grpc|memcached)_?pass$|(transition|operation|^op|pub|public|cache|hash|sort|reservation|ssl)_?key$"
 )
 #: Names of parameters that point to a file with a secret.
 _SECRET_FILE_NAME = re.compile(
@@ -49,7 +49,7 @@ _SECRET_FILE_NAME = re.compile(
 
 #: Values that are never secrets: booleans, placeholders and the sources of nsswitch.conf(5).
 _SWITCH = re.compile(
-    r"(?i)yes|no|on|off|true|false|none|[01]|\.\.\.\W*|@bmc-password@|"
+    r"(?i)yes|no|on|off|true|false|none|[01]|\.\.\.\W*|@bmc-password@|~secret-\d+~|"
     r"(compat|files)( [a-z ]+)?"
 )
 _PATH = re.compile(
@@ -102,6 +102,10 @@ _IS_SHELL = re.compile(r"\A#!|^[ \t]*(sudo )?(pcs|crm) ", re.MULTILINE)
 _NAME = r"(?P<name>[A-Za-z_][\w.-]{0,80})"
 #: What precedes the value in ``name=value``, ``name => value`` or ``"name": value``.
 _ASSIGNMENT = re.compile(rf"""(?<![\w.]){_NAME}(?:["'\]]*[ \t]+=>?[ \t]*|["'\]]*=>?|["'] ?:[ \t]*)(?!=)""")
+#: A step's words before a quoted command, whose ``NAME=value`` ends at the first space.
+_BEFORE_COMMAND = ("command ", "output of ", "run ", "runs ")
+#: In a message, such a ``key=`` names a setting or one of Pacemaker's operations.
+_NAMING_KEY = re.compile(r"(?<=\bkey=)[A-Za-z]+\d?(?:[-_.:]+(?:[A-Za-z]+\d?|\d+))+")
 #: A name at the start of a line, even a commented one, up to its value.
 _DIRECTIVE = re.compile(rf"^[ \t]*(?:[#!;-][ \t]*)?{_NAME}(?P<sign>[ \t]*[=:][ \t]*|[ \t]+)", re.MULTILINE)
 #: An unquoted value that runs to the end of its line.
@@ -122,11 +126,13 @@ _ELEMENTS = (
     re.compile(rf"<{_NAME}(?:\s[^<>]*)?{_CONTENT}"),
     re.compile(rf"""<[\w:-]+\s(?:name|key)=["']{_NAME}["']{_CONTENT}"""),
 )
-#: ``define('NAME', VALUE)`` of PHP, ``cibsecret set RESOURCE NAME VALUE``, and a YAML value on the next line.
+#: ``define('NAME', VALUE)`` of PHP, a step that sets ``"NAME"`` to ``"VALUE"``,
+#: ``cibsecret set RESOURCE NAME VALUE``, and a YAML value on the next line.
 _NAMED_ARGUMENTS = tuple(
     re.compile(pattern, re.MULTILINE)
     for pattern in (
         rf"""\bdefine\([ \t]*["']{_NAME}["'],[ \t]*""",
+        rf'''"{_NAME}"[^"\n]{{1,60}}\bto[ \t]+(?=")''',
         rf"\bcibsecret[ \t]+set[ \t]+\S+[ \t]+{_NAME}[ \t]+",
         rf"^([ \t]*+){_NAME}:[ \t]*(?:[|>]-?)?\r?\n\1[ \t]+(?=\S*[^\s:]\r?$)",
     )
@@ -258,7 +264,7 @@ def _without_named(text: str) -> str:
     spans = [
         (start, end - text.endswith(":", start + 1, end))
         for start, end in _named_spans(text)
-        if not _is_reference(text[start:end])
+        if not (_is_reference(text[start:end]) or _NAMING_KEY.fullmatch(text, start, end))
     ]
     text = _replace(text, dict.fromkeys(spans, "..."))
     return _SUBSTITUTE.sub("...", text)
@@ -549,7 +555,8 @@ def _assignments(text: str) -> Iterator[tuple[str, Span]]:
     """Yield (name, span of the value) for each ``name=value``, also within another value."""
     for match, (start, end) in _values_after(_ASSIGNMENT, text):
         quote = text[match.start() - 1 : match.start()]
-        if quote in ("'", '"') and start == match.end() and quote not in match[0]:  # "name=two words"
+        is_quoted = quote in ("'", '"') and start == match.end() and quote not in match[0]
+        if is_quoted and not text.endswith(_BEFORE_COMMAND, 0, match.start() - 1):  # "name=two words"
             rest = re.compile(rf"[^\n={quote}]*(?={quote})").match(text, end)
             end = rest.end() if rest else end
         yield match["name"], (start, end)

@@ -11,7 +11,7 @@ import json
 import re
 from collections.abc import Callable, Iterator
 from pathlib import Path
-from typing import Any
+from typing import Any, TypeVar, cast
 
 import yaml
 
@@ -21,6 +21,7 @@ from fenceline.core.paths import UnsafePathError, confined, replace_file
 from fenceline.model.documents import MAX_DOCUMENT_BYTES, parse_json, parse_yaml, regular_file
 from fenceline.model.private_files import SECRETS_FILE, make_private_folder, private_folder
 
+T = TypeVar("T")
 #: The keys and list positions that lead to a value.
 _Path = tuple[str, ...]
 #: Below these keys, the user chooses the names or writes the text. Elsewhere a single word names a part of the cluster.
@@ -46,7 +47,9 @@ class MissingSecretError(FencelineError):
 
 def secrets_in(data: Any) -> KnownSecrets:
     """Return the secrets of ``data``, with its names as the words that stay readable."""
-    values, names, texts = set(), set(), []
+    values: set[str] = set()
+    names: set[str] = set()
+    texts = []
     for path, value, is_whole_secret in _values(data):
         names.update(path)
         text = str(value)
@@ -60,14 +63,15 @@ def secrets_in(data: Any) -> KnownSecrets:
     return KnownSecrets((value for value in values if not _PLACEHOLDER.fullmatch(value)), names)
 
 
-def masked(data: Any, secrets: KnownSecrets | None = None) -> Any:
+def masked(data: T, secrets: KnownSecrets | None = None) -> T:
     """Return ``data`` with ``...`` for its secrets. ``secrets`` replaces those that ``secrets_in`` finds."""
     return _without_secrets(data, secrets or secrets_in(data), lambda original, shown: shown)
 
 
 def masked_setting(setting: str) -> str:
     """Return a setting of the form PATH=VALUE, or a command's argument with one, with ``...`` for a secret value."""
-    option, path, value = re.fullmatch(r"(--[\w-]+=(?=[^=]*=))?([^=]*)=?(.*)", setting, re.DOTALL).groups("")  # type: ignore[union-attr]
+    option = match[0] if (match := re.match(r"--[\w-]+=(?=[^=]*=)", setting)) else ""
+    path, _, value = setting.removeprefix(option).partition("=")
     if not value:
         return setting
     data: Any = value
@@ -78,7 +82,7 @@ def masked_setting(setting: str) -> str:
     return setting if masked(data) == data else f"{option}{path}=..."
 
 
-def hide(data: Any, folder: Path, secrets: KnownSecrets | None = None, private: Path | None = None) -> Any:
+def hide(data: T, folder: Path, secrets: KnownSecrets | None = None, private: Path | None = None) -> T:
     """Return ``data`` with a mark such as ``~secret-1~`` for each secret, and save the originals for ``reveal``.
 
     Args:
@@ -103,7 +107,7 @@ def hide(data: Any, folder: Path, secrets: KnownSecrets | None = None, private: 
     return _without_secrets(data, secrets or secrets_in(data), mark)
 
 
-def reveal(data: Any, folder: Path) -> Any:
+def reveal(data: T, folder: Path) -> T:
     """Return ``data`` with the originals of what ``hide`` took out for ``folder``, or for the campaign around it.
 
     Raises:
@@ -133,7 +137,7 @@ def _originals(private: Path) -> dict[str, Any]:
     return {}
 
 
-def _without_secrets(data: Any, secrets: KnownSecrets, replacement: Callable[[Any, str], str]) -> Any:
+def _without_secrets(data: T, secrets: KnownSecrets, replacement: Callable[[Any, str], str]) -> T:
     """Return ``data`` with ``replacement(original, masked text)`` for each value that has a secret."""
 
     def replace(path: _Path, value: Any, is_whole_secret: bool) -> Any:
@@ -144,7 +148,7 @@ def _without_secrets(data: Any, secrets: KnownSecrets, replacement: Callable[[An
         shown = masked_setting(value) if path[:1] == ("variation",) else _masked_text(path, value, secrets)
         return value if shown == value else replacement(value, shown)
 
-    return _mapped(data, replace)
+    return cast(T, _mapped(data, replace))
 
 
 def _masked_text(path: _Path, text: str, secrets: KnownSecrets) -> str:

@@ -78,7 +78,8 @@ class NodeLogs:
     """
 
     def __init__(self, folder: Path, log_format: LogFormat, events: EventLog) -> None:
-        self.lines, self._saved = _Lines(None, events.clock), _Lines(folder / OPEN_FILE, events.clock)
+        self.lines: EventLog = _Lines(None, events.clock)
+        self._saved = _Lines(folder / OPEN_FILE, events.clock)
         self._folder, self._format, self._events = folder, log_format, events
         self.markers: dict[str, bool] = {}
         self.unproven: dict[str, str] = {}

@@ -119,15 +119,15 @@ def _mask_files(folder: Path) -> None:
     }
     for path in sorted(folder.glob("logs/*/*")):
         maskers[str(path.relative_to(folder))] = partial(_masked_log, secrets)
-    masked_files, new_facts = {}, dict(facts)
+    masked_files: dict[str, bytes] = {}
+    renewed: dict[str, str] = {}  # the hash of each masked file, by that of its original
     for name in (name for name in maskers if (folder / name).is_file()):
         original = read_run_file(folder, name, MAX_EVENT_LOG_BYTES)
         if (masked := maskers[name](original)) != original:
             masked_files[name] = masked
             # The hash of a file that somebody had altered stays, so that run stays BROKEN.
-            renewed = {hashlib.sha256(original).hexdigest(): hashlib.sha256(masked).hexdigest()}
-            for key in {"sha256", "verdict_sha256"} & facts.keys():
-                new_facts[key] = mask_value(new_facts[key], lambda digest, new=renewed: new.get(digest, digest))  # type: ignore[misc]
+            renewed[hashlib.sha256(original).hexdigest()] = hashlib.sha256(masked).hexdigest()
+    new_facts = mask_value(facts, lambda text: renewed.get(text, text))
     new_facts |= hide({key: facts[key] for key in ("given", "variation") if key in facts}, folder, secrets)
     pages = [name for name in _PAGES if (folder / name).is_file()] if new_facts != facts or masked_files else []
     for name in [*masked_files, *pages, "run.json"] if masked_files or pages else []:

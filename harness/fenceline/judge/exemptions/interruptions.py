@@ -266,7 +266,7 @@ def _healing_times_ns(history: History, applies: Callable[[FaultRecord], object]
     """Yield when the healing of each fault that ``applies`` began and ended. The cluster may react in between."""
     ids = {record.begin.id for record in fault_records(history) if applies(record)}
     for healed in (healed for healed in history.of(FaultHealed) if healed.id in ids):
-        yield from (healed.t_ns - to_ns(healed.seconds), healed.t_ns)
+        yield from (healed.t_ns - to_ns(healed.seconds or 0.0), healed.t_ns)
 
 
 def _forgotten_failure_ns(history: History, interruption: Interruption, node: str) -> int | None:
