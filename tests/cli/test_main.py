@@ -526,3 +526,9 @@ def test_the_entry_point_is_this_main():
 
 def test_the_exit_status_of_a_guest_command_is_not_that_of_fenceline():
     assert _explain(CommandFailed("rs-01: `sleep 9` gave 130", "", 130))[1] == 1
+
+
+def test_a_command_without_its_group_gets_its_full_name(capsys):
+    with pytest.raises(SystemExit):
+        main(["trend"])
+    assert "no command 'trend'; use `fenceline runs trend`" in capsys.readouterr().err

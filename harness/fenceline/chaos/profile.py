@@ -96,8 +96,6 @@ class Profile(Strict):
     @field_validator("faults")
     @classmethod
     def _check_faults(cls, weights: dict[str, Weight]) -> dict[str, Weight]:
-        if replaced := [FAULTS.unknown_message(name) for name in weights if name in FAULTS.replaced.keys() - FAULTS]:
-            raise ValueError("\n".join(replaced))
         _check_weights(weights, list(FAULTS), "fault")
         return weights
 

@@ -48,9 +48,9 @@ T = TypeVar("T")
 class Registry(Mapping[str, T], Generic[T]):
     """All installed implementations of one ``kind``, which is a key of ``GROUPS``."""
 
-    def __init__(self, kind: str, recursive: bool = True, replaced: Mapping[str, str] | None = None) -> None:
-        """With ``recursive``, also import each entry point's submodules. ``replaced`` is {former name: successor}."""
-        self.kind, self.replaced = kind, replaced or {}
+    def __init__(self, kind: str, recursive: bool = True) -> None:
+        """With ``recursive``, also import each entry point's submodules."""
+        self.kind = kind
         self._import = import_recursively if recursive else importlib.import_module
         self._group = GROUPS[kind]
         self._items: dict[str, T] = {}
@@ -104,8 +104,6 @@ class Registry(Mapping[str, T], Generic[T]):
 
     def unknown_message(self, name: str) -> str:
         """Return the error message for an unknown ``name``, with the closest names or else all names."""
-        if successor := self.replaced.get(str(name)):
-            return f"no {self.kind} {name!r} since version 2.0: write {successor}"
         close_names = difflib.get_close_matches(str(name), list(self), 5, 0.6)
         hint = f"the nearest: {', '.join(close_names)}" if close_names else f"there are {', '.join(self) or 'none'}"
         stale = stale_checkout()

@@ -173,17 +173,8 @@ def ending_fields(fault: Fault, topology: Topology) -> dict[str, Any]:
     return event_fields
 
 
-#: What to write instead of a fault of version 1.0.
-_REPLACED = {
-    "fencing-off": "config-change, with key=stonith-enabled and value=false",
-    "link-loss": "one-way, and state percent, whose default was 50",
-    "packet-corrupt": "packet-damage, with how=corrupted",
-    "packet-duplicate": "packet-damage, with how=duplicated",
-    "packet-kind-drop": "packet-drop, and state kind, whose default was totem",
-    "packet-reorder": "packet-damage, with how=reordered",
-}
 #: All faults that can be injected, by name.
-FAULTS: Registry[type[Fault]] = Registry("fault", replaced=_REPLACED)
+FAULTS: Registry[type[Fault]] = Registry("fault")
 
 
 def fault(cls: type) -> type:
@@ -215,11 +206,6 @@ def fault(cls: type) -> type:
         step_texts = getattr(cls, attribute, ())
         if not isinstance(step_texts, tuple) or not all(isinstance(step_text, StepText) for step_text in step_texts):
             raise TypeError(f'{subject}: {attribute} must be a tuple: (StepText("..."),)')
-    if hasattr(cls, "chaos_samples"):  # if it were ignored, chaos would generate what the plug-in has excluded
-        raise TypeError(
-            f'{subject} has chaos_samples, as in version 1.0: write not_in_chaos = "REASON" instead of (), '
-            "or chaos_exclusion(topology) to leave out some samples"
-        )
     types_of(cls)  # raises if a parameter has no type
     return FAULTS.register(name, cls)
 

@@ -136,11 +136,6 @@ class StackModel(Strict):
         description="it describes what the topology's provision has built; only Fenceline sets this",
     )
 
-    @classmethod
-    def __pydantic_init_subclass__(cls, **kwargs: Any) -> None:
-        if callable(vars(cls).get("units")):  # nothing would call it
-            raise TypeError(f"{cls.__name__} has the method units, as in version 1.0: rename it to member_units")
-
     #: Whether this stack applies to a topology that has no ``stack`` section.
     is_default: ClassVar[bool] = False
     #: The capabilities that steps and faults can require of it.

@@ -6,9 +6,7 @@ import argparse
 import difflib
 import importlib
 import re
-from collections.abc import Callable, Iterable, Iterator
-from contextlib import suppress
-from pathlib import Path
+from collections.abc import Callable, Iterable
 from typing import ClassVar
 
 from fenceline.core import trust
@@ -17,17 +15,6 @@ from fenceline.core import trust
 LATEST = "latest"
 #: The help text of an argument that names a cluster.
 CLUSTER_HELP = "the cluster's name or id; optional if only one cluster is up"
-#: What to do instead of a command or an option of version 1.0. A command that only moved into a group needs no entry.
-_REPLACED = {
-    "fenceline cache": "use `fenceline image export` or `fenceline image import`",
-    "fenceline compare": "run both sets with the same --fenceline-history FILE, "
-    "and use `fenceline runs trend --history FILE --fail-on-regression`",
-    "fenceline completion": "use `fenceline --completion SHELL`",
-    "fenceline run": "use `pytest features/` for scenarios, or `fenceline chaos run` for random faults",
-    "fenceline replay": "use `fenceline runs replay`",
-    "fenceline image unit": "give the topology a stock cloud image and `provision`, which need no unit",
-    "fenceline chaos accept --fault": "leave it out, because a baseline now accepts the finding's cause",
-}
 
 
 def lazy(module: str, function: str) -> Callable[[argparse.Namespace], int]:
@@ -65,7 +52,7 @@ class Parser(argparse.ArgumentParser):
             self._is_parsing = False
         if unknown:
             option = unknown[0].partition("=")[0]
-            hint = self._replacement(option) or _suggestion(option, self._option_string_actions)
+            hint = _suggestion(option, self._option_string_actions)
             self.error(f"unrecognized arguments: {' '.join(unknown)}{hint}")
         return parsed, unknown
 
@@ -74,43 +61,18 @@ class Parser(argparse.ArgumentParser):
         """The names of its subcommands."""
         return [name for action in self._actions if action.nargs == argparse.PARSER for name in action.choices or ()]
 
-    def _replacement(self, word: str) -> str:
-        """Return "; " and what to do instead of the command or option ``word``, or "" if nothing replaces it."""
-        if remedy := _REPLACED.get(f"{self.prog} {word}"):
-            return f"; {remedy}"
+    def _group_hint(self, word: str) -> str:
+        """Return "; " and the full name of the command ``word``, if its group was left out. Otherwise return ""."""
         groups = (action.choices for action in self._actions if isinstance(action, argparse._SubParsersAction))
         grouped = [
             f"`{group.prog} {word}`" for each in groups for group in each.values() if word in group.command_names
         ]
-        return f"; use {' or '.join(grouped)}" if grouped and word not in self.command_names else ""
-
-    def _outdated_ci_lines(self) -> Iterator[str]:
-        """Yield a line for each replaced command in the project's CI files, which would fail one build each."""
-        from fenceline.cli.commands.init import CI
-        from fenceline.core.project import enclosing_project
-        from fenceline.model.documents import regular_file
-
-        root = enclosing_project(Path.cwd()) or Path.cwd()
-        for service, (name, _) in CI.items():
-            with suppress(OSError, ValueError):
-                outdated = [
-                    f"{name}:{number}: no command {word!r}{hint}"
-                    for number, line in enumerate(regular_file(root / name).read_text().splitlines(), 1)
-                    for word in re.findall(rf"\b{self.prog} ([\w-]+)", line)
-                    if (hint := self._replacement(word))
-                ]
-                yield from outdated
-                if outdated:
-                    yield (
-                        f"{name}: version 1.0 also published files that may hold secrets; "
-                        f"replace it with the one from `fenceline init --ci {service} NEW_FOLDER`"
-                    )
+        return f"; use {' or '.join(grouped)}" if grouped else ""
 
     def _check_value(self, action, value):
         if action.nargs == argparse.PARSER and value not in action.choices:
-            if hint := self._replacement(value):
-                self.error("\n  ".join([f"no command {value!r}{hint}", *self._outdated_ci_lines()]))
-            self.error(f"no command {value!r}{_suggestion(value, action.choices) or f'; see `{self.prog} --help`'}")
+            hint = self._group_hint(value) or _suggestion(value, action.choices) or f"; see `{self.prog} --help`"
+            self.error(f"no command {value!r}{hint}")
         if action.choices and value not in action.choices and (hint := _suggestion(str(value), action.choices)):
             raise argparse.ArgumentError(action, f"invalid choice: {value!r}{hint}")
         super()._check_value(action, value)

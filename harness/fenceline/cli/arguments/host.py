@@ -57,7 +57,7 @@ def add_image(commands: Commands) -> None:
         "build",
         lazy("host", "image_build"),
         "build the guest image, unless it is in the cache",
-        "Takes about five minutes. Packages come from FENCELINE_MIRROR, the Debian mirror in the host's /etc/apt,\n"
+        "Takes some minutes. Packages come from FENCELINE_MIRROR, the Debian mirror in the host's /etc/apt,\n"
         "or Debian's default mirror. The cache is ~/.cache/fenceline, or FENCELINE_CACHE.",
     )
     _add_image_choice(build)
@@ -92,7 +92,7 @@ def add_kernel(commands: Commands) -> None:
         "build",
         lazy("host", "kernel_build"),
         "build the kernel, unless it is in the cache",
-        "Takes 5 to 10 minutes, and needs a compiler but no root. The source is a pinned version of Debian's\n"
+        "Takes some minutes, and needs a compiler but no root. The source is a pinned version of Debian's\n"
         "linux-source: from FENCELINE_PACKAGES, the cache, a Debian mirror or Debian's snapshot service. If none has\n"
         "it, another supported version is used. FENCELINE_KERNEL_VERSION selects a series or a version.\n"
         "The cache is ~/.cache/fenceline, or FENCELINE_CACHE.",

@@ -67,8 +67,7 @@ def _rule_ids(values: Iterable[str]) -> set[str]:
         nearest = difflib.get_close_matches(rule_id, list(RULES), n=3, cutoff=0)
         problems.append(f"there is no rule {rule_id!r}; the nearest ids are {', '.join(nearest)}")
     if problems:
-        remedy = "correct or remove these ids; many rules of version 1.0 are gone"
-        raise FencelineError(f"--ignore: {remedy}", "\n".join(problems))
+        raise FencelineError("--ignore: correct or remove these ids", "\n".join(problems))
     return rule_ids
 
 
