@@ -243,7 +243,7 @@ def test_an_interrupt_during_the_first_run_leaves_nothing(tmp_path, capsys, monk
 
 def test_a_later_interrupt_shows_how_to_resume(tmp_path, capsys):
     store = CampaignStore(tmp_path, PLAN)
-    store.begin(0, "x", "now")
+    store.begin(0, dump_schedule(BASE), "now")
     store.end(0, Outcome(Verdict.PASS, "a"), 1.0)
     assert (
         _keep_for_resuming(tmp_path, store)

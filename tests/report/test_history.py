@@ -88,7 +88,7 @@ def test_a_history_of_another_version_is_refused_and_left_alone(tmp_path):
         history.record_run(db, make_run(tmp_path, 1))
         db.execute("PRAGMA user_version = 0")
     content = path.read_bytes()
-    with pytest.raises(ValueError, match="another version wrote this history; delete it"):
+    with pytest.raises(ValueError, match="no format of a history; delete it"):
         history.load(path)
     with pytest.raises(sqlite3.Error, match="another version"), history.opened(path):
         pass

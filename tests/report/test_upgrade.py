@@ -49,7 +49,7 @@ def test_a_real_history_of_1_0_is_kept_and_its_changed_defaults_are_named(tmp_pa
         assert "stack.dc_deadtime 2s -> 20s" in text and "hardware unset -> server" in text
         assert "+729 %" not in text and "too short to decide" not in text
     first, second = history.load(path)
-    assert first == old and first.is_from_1_0 and not second.is_from_1_0
+    assert first == old and (first.era, second.era) == ("Fenceline 1.0", "")
 
 
 def test_a_rise_at_the_upgrade_is_flagged_with_its_possible_cause_until_it_is_accepted(tmp_path):

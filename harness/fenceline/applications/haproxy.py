@@ -11,9 +11,7 @@ class HAProxy(DaemonKind):
     """The ``DaemonKind`` for HAProxy."""
 
     name = "haproxy"
-    # A placeholder: keepalived uses no resource agents. Changing it would change the hash by which chaos campaigns
-    # identify a topology.
-    agent = "ocf:heartbeat:nginx"
+    agent = "systemd:haproxy"
     is_proxy = True
     supports_ipv6 = True
 

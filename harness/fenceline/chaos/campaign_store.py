@@ -6,6 +6,7 @@ It is an SQLite file that survives ``kill -9``, so no episode is lost or counted
 from __future__ import annotations
 
 import fcntl
+import functools
 import os
 import sqlite3
 from collections.abc import Iterator, Sequence
@@ -17,13 +18,15 @@ from typing import IO
 import yaml
 
 from fenceline.chaos.findings.finding import Finding
+from fenceline.chaos.migrations.campaigns import CAMPAIGNS, with_version_of_outcome
 from fenceline.chaos.outcome import Outcome, outcome_from_json, outcome_to_json
 from fenceline.chaos.plan import CampaignPlan
-from fenceline.chaos.schedule import check_topology_path, parse_schedule
+from fenceline.chaos.schedule import check_topology_path, dump_schedule, parse_schedule, topology_lookup
 from fenceline.core.disk_space import reporting_full_disk
 from fenceline.core.errors import FencelineError
 from fenceline.core.paths import confined, database_file, plain_file
 from fenceline.model.documents import parse_yaml
+from fenceline.model.stored_data import FORMAT_KEY
 from fenceline.report.allure_html import RESULTS
 
 STORE_FILE, LOCK_FILE = "campaign.sqlite", "campaign.lock"
@@ -85,12 +88,17 @@ class CampaignStore:
 
     Raises:
         CampaignFileError: If the existing file is not a campaign, belongs to another plan, or is in use.
+        FormatError: If a newer Fenceline wrote it.
         DiskFullError: If there is no space for the file.
         UnsafePathError: If the campaign would write, or remove files, through a symbolic link out of ``folder``.
     """
 
     def __init__(self, folder: Path, plan: CampaignPlan) -> None:
         self.path = database_file(folder / STORE_FILE)
+        self._topology_for = topology_lookup(self.path)
+        #: The results of ``_schedule`` and of ``outcome_from_json``, by the stored text.
+        self._schedules: dict[str, str] = {}
+        self._parse_outcome = functools.cache(outcome_from_json)
         confined(folder, RESULTS)
         episodes = confined(folder, EPISODES)
         for path in (*episodes.glob("*"), *episodes.glob("*/*")):
@@ -102,16 +110,30 @@ class CampaignStore:
                 # Each change must be on the disk before the campaign acts on it.
                 self._db = sqlite3.connect(self.path, timeout=30, isolation_level=None)
                 self._db.execute("PRAGMA synchronous = FULL")
-                self._db.executescript(_SCHEMA)
-                self._db.execute("INSERT OR IGNORE INTO fact VALUES ('plan', ?)", (plan.key,))
-                self._db.execute("INSERT OR IGNORE INTO fact VALUES ('spent', '0')")
+                self._prepare(plan)
         except (sqlite3.Error, OSError) as error:
             raise CampaignFileError(f"{self.path}: not a usable campaign: {error}") from error
-        if self._fact("plan") != plan.key:
+
+    def _prepare(self, plan: CampaignPlan) -> None:
+        """Create the tables, or check that the file has a known format and belongs to ``plan``."""
+        (version,) = self._db.execute("PRAGMA user_version").fetchone()
+        stated = {FORMAT_KEY: version} if version else {}
+        CAMPAIGNS.version_of(stated, str(self.path))  # before anything is written
+        self._db.executescript(_SCHEMA)
+        self._db.execute("INSERT OR IGNORE INTO fact VALUES ('plan', ?)", (plan.key,))
+        self._db.execute("INSERT OR IGNORE INTO fact VALUES ('spent', '0')")
+        first = self._db.execute("SELECT schedule, outcome FROM episode WHERE number = 0").fetchone() or ("", None)
+        facts = CAMPAIGNS.upgraded(
+            stated | {"plan": self._fact("plan")}, str(self.path), plan, first[0], lambda: self._schedule(*first)
+        )
+        if facts["plan"] != plan.key:
             raise CampaignFileError(
                 f"{self.path}: this campaign was started with another plan: use that plan, or name another folder "
                 "with --output"
             )
+        if version != CAMPAIGNS.version:
+            self._db.execute("UPDATE fact SET value = ? WHERE name = 'plan'", (plan.key,))
+            self._db.execute(f"PRAGMA user_version = {CAMPAIGNS.version}")
 
     def _fact(self, name: str) -> str:
         return self._db.execute("SELECT value FROM fact WHERE name = ?", (name,)).fetchone()[0]
@@ -151,11 +173,21 @@ class CampaignStore:
         for number, schedule, begun, outcome, seconds in self._db.execute(
             "SELECT number, schedule, begun, outcome, seconds FROM episode ORDER BY number"
         ):
-            yield Episode(number, schedule, begun, self._outcome(number, outcome) if outcome else None, seconds or 0.0)
+            parsed = self._outcome(number, outcome) if outcome else None
+            yield Episode(number, self._schedule(schedule, outcome), begun, parsed, seconds or 0.0)
+
+    def _schedule(self, text: str, outcome: str | None) -> str:
+        """Return the saved schedule ``text`` as ``dump_schedule`` writes it, because trials are found by their text."""
+        if text not in self._schedules:
+            if not isinstance(raw := parse_yaml(text), dict):
+                raise ValueError("a schedule is not a mapping")
+            schedule = parse_schedule(with_version_of_outcome(raw, outcome), str(self.path), self._topology_for)
+            self._schedules[text] = dump_schedule(schedule)
+        return self._schedules[text]
 
     def _outcome(self, number: int, text: str) -> Outcome:
         """Return the saved outcome. Its run folder is mapped into the campaign's folder, which may have moved."""
-        outcome = outcome_from_json(text)
+        outcome = self._parse_outcome(text)
         episode_folder, run = self.path.parent / EPISODES / f"{number:05d}", Path(os.path.normpath(outcome.folder))
         if not outcome.folder or episode_folder in (run, run.parent):
             return outcome

@@ -248,6 +248,8 @@ class ScheduleExecutor:
 
         Roles in its parameters, such as "the standby", are replaced with node names.
         """
+        if action.not_converted:
+            return None, action.not_converted
         cluster = self.context.cluster
         try:
             fault = make_fault(action.fault, **resolve_roles(action.fault, action.parameters, self._resolve_node))

@@ -7,18 +7,21 @@ states, and ``beside`` has the other active faults joined by "+".
 
 from __future__ import annotations
 
+import json
 import sqlite3
 from collections import Counter
 from collections.abc import Iterator
-from contextlib import contextmanager, suppress
-from dataclasses import dataclass
+from contextlib import contextmanager
+from dataclasses import dataclass, replace
 from pathlib import Path
 
-from pydantic import TypeAdapter, ValidationError
+from pydantic import TypeAdapter
 
 from fenceline.chaos.findings.finding import Finding
 from fenceline.chaos.outcome import Outcome
-from fenceline.chaos.schedule import Schedule
+from fenceline.chaos.schedule import Schedule, ScheduleError, parse_schedule, schedule_fields
+from fenceline.model.documents import parse_json
+from fenceline.model.stored_data import FormatError
 from fenceline.report import history
 from fenceline.report.stats import Duration
 
@@ -53,6 +56,14 @@ class KnownFinding:
 _KNOWN_FINDING = TypeAdapter(KnownFinding)
 
 
+def _parse_record(record: str) -> KnownFinding:
+    """A reproducer is run on the topology as it is now, so its ``topology_key`` needs no lookup."""
+    fields = parse_json(record)
+    reproducer = fields.pop("reproducer", None)
+    known = _KNOWN_FINDING.validate_python(fields)
+    return replace(known, reproducer=parse_schedule(reproducer, "the history")) if reproducer else known
+
+
 class ChaosHistory:
     """The chaos tables of an open history database (see ``fenceline.report.history``)."""
 
@@ -82,17 +93,27 @@ class ChaosHistory:
             )
 
     def findings(self) -> dict[str, KnownFinding]:
-        """Return the findings so far by their ids, without those that this version cannot read."""
+        """Return the findings so far by their ids, without those whose record is damaged.
+
+        Raises:
+            FormatError: If a newer Fenceline wrote a reproducer.
+        """
         known = {}
         for finding_id, record in self._db.execute("SELECT id, record FROM chaos_finding"):
-            with suppress(ValidationError):
-                known[finding_id] = _KNOWN_FINDING.validate_json(record)
+            try:
+                known[finding_id] = _parse_record(record)
+            except FormatError:
+                raise
+            except (ValueError, ScheduleError, AttributeError, TypeError):
+                continue
         return known
 
     def record_finding(self, known: KnownFinding) -> None:
         """Add or replace the record of a finding."""
-        record = _KNOWN_FINDING.dump_json(known, by_alias=True, exclude_defaults=True).decode()
-        self._db.execute("INSERT OR REPLACE INTO chaos_finding VALUES (?, ?)", (known.finding.id, record))
+        record = _KNOWN_FINDING.dump_python(known, mode="json", exclude_defaults=True, exclude={"reproducer"})
+        if known.reproducer:
+            record["reproducer"] = schedule_fields(known.reproducer)
+        self._db.execute("INSERT OR REPLACE INTO chaos_finding VALUES (?, ?)", (known.finding.id, json.dumps(record)))
 
     def coverage_counts(self, topology: str | None = None) -> Counter[tuple[str, str, str]]:
         """Return how often each (state, fault, role) occurred, on ``topology`` or on any."""
@@ -106,12 +127,12 @@ class ChaosHistory:
     def failovers(self, topology: str, before: str) -> list[Duration]:
         """Return the failover times of the episodes on ``topology`` before the ISO time ``before``.
 
-        Those of Fenceline 1.0 are not comparable, and are left out (see ``Figures.is_from_1_0``).
+        Those of an earlier era are not comparable, and are left out (see ``Figures``).
         """
         rows = self._db.execute(
             "SELECT outage.seconds, finished FROM outage JOIN run ON outage.run = run.id WHERE topology = ? AND "
-            "begun < ? AND scenario LIKE 'chaos:%' AND topology_key NOT IN (SELECT topology_key FROM settings "
-            "WHERE instr(settings, '\"boot_time\"') AND NOT instr(settings, '\"hardware\"')) ORDER BY begun, number",
+            "begun < ? AND scenario LIKE 'chaos:%' AND topology_key NOT IN (SELECT topology_key FROM era) "
+            "ORDER BY begun, number",
             (topology, before),
         )
         return [Duration(seconds, bool(finished)) for seconds, finished in rows]

@@ -10,7 +10,9 @@ from typing import Annotated
 from pydantic import Field, TypeAdapter, ValidationError
 
 from fenceline.chaos.findings.finding import Finding, Violation
+from fenceline.chaos.migrations.campaigns import OUTCOMES
 from fenceline.core.terminal import one_line, printable
+from fenceline.model.documents import parse_json
 from fenceline.model.strict import SingleLine
 from fenceline.model.verdict import Verdict
 from fenceline.report.stats import Duration
@@ -114,7 +116,7 @@ class InterruptedAfterVerdict(KeyboardInterrupt):
 
 def outcome_to_json(outcome: Outcome) -> str:
     """Return ``outcome`` as one line of JSON."""
-    return json.dumps(asdict(outcome))
+    return json.dumps(OUTCOMES.stamped(asdict(outcome)))
 
 
 def outcome_from_json(text: str) -> Outcome:
@@ -123,8 +125,10 @@ def outcome_from_json(text: str) -> Outcome:
     Raises:
         ValueError: If ``text`` is not an outcome.
     """
+    if not isinstance(fields := parse_json(text), dict):
+        raise ValueError("not an outcome: expected a mapping")
     try:
-        return _OUTCOME.validate_json(text, strict=True)
+        return _OUTCOME.validate_json(json.dumps(OUTCOMES.upgraded(fields, "an episode")), strict=True)
     except ValidationError as error:
         raise ValueError(f"not an outcome: {error.errors()[0]['msg']}") from error
 

@@ -9,6 +9,7 @@ import math
 from pathlib import Path
 from typing import Any
 
+from fenceline.chaos.migrations.schedules import logged_fault
 from fenceline.chaos.schedule import Schedule, ScheduleError, parse_schedule
 from fenceline.core.clock import SECOND
 from fenceline.faults import FAULTS
@@ -48,12 +49,9 @@ def schedule_of_run(folder: Path) -> Schedule:
         # The history leaves out damaged events, and a replay without one of the faults would be another run.
         if damaged := history.malformed:
             raise ValueError(damaged[0].problem)
-        known = {*FAULTS, *FAULTS.replaced}  # the schedule's check names the successor of a replaced fault
-        actions = tuple(
-            _action(record, ready.t_ns, end_ns)
-            for record in fault_records(history)
-            if record.begin.fault in known and record.injected_ns is not None
-        )
+        injected = (record for record in fault_records(history) if record.injected_ns is not None)
+        actions = tuple(_action(record, ready.t_ns, end_ns) for record in injected)
+        actions = tuple(action for action in actions if action["fault"] in FAULTS)
         length_s = math.ceil((end_ns - ready.t_ns) / SECOND)
     if not actions:
         raise ScheduleError(f"{folder}: no fault was injected in this run, so there is nothing to replay")
@@ -80,9 +78,10 @@ def _action(record: FaultRecord, ready_ns: int, end_ns: int) -> dict[str, Any]:
         assert record.injected_ns is not None  # the caller skips other faults
         # An action's duration counts from its confirmation.
         duration_s = round(max(0, record.healed_ns - (record.confirmed_ns or record.injected_ns)) / SECOND, 6)
+    fault, parameters = logged_fault(record.begin.fault, record.begin.params)
     return {
-        "fault": record.begin.fault,
-        "with": {name: value for name, value in record.begin.params.items() if value is not None},
+        "fault": fault,
+        "with": {name: value for name, value in parameters.items() if value is not None},
         "at": round((record.begin.t_ns - ready_ns) / SECOND, 6),
         "for": duration_s,
     }

@@ -2,6 +2,7 @@
 
 ::
 
+    format: 3
     topology: web-iscsi
     seed: 7
     length: 40s
@@ -16,6 +17,7 @@
 
 from __future__ import annotations
 
+import functools
 import hashlib
 import json
 from collections.abc import Callable, Iterator, Mapping, Sequence
@@ -26,14 +28,23 @@ from typing import Any, Literal
 import yaml
 from pydantic import Field, ValidationError, model_validator
 
+from fenceline.chaos.migrations.schedules import SCHEDULES, TopologyLookup, with_version_of_run
+from fenceline.chaos.topology_key import topology_key
 from fenceline.core.errors import FaultError, FencelineError
+from fenceline.core.project import current_project
 from fenceline.faults import FAULTS, make_fault
 from fenceline.faults.compatibility import incompatibility
 from fenceline.faults.parameters import NODE, types_of
 from fenceline.model.documents import errors_text, field_text, read_mapping, yaml_tree
-from fenceline.model.guest import resolve_guest_paths
 from fenceline.model.host_access import named_folders
-from fenceline.model.load import check_executable, check_paths, find_topology, is_own_topology, load_with_overrides
+from fenceline.model.load import (
+    TopologyError,
+    check_executable,
+    check_paths,
+    find_topology,
+    is_own_topology,
+    load_with_overrides,
+)
 from fenceline.model.strict import SingleLine, Strict
 from fenceline.model.topology import Topology
 from fenceline.model.units import Duration, format_duration
@@ -67,6 +78,7 @@ class Action(Strict):
     lasts: Duration | None = Field(
         None, le=3600, alias="for", description="seconds until it is healed; by default it stays active"
     )
+    not_converted: SingleLine | None = Field(None, description="why this action of an earlier format is skipped")
 
     @model_validator(mode="after")
     def _has_a_time(self) -> Action:
@@ -158,21 +170,6 @@ class Schedule(Strict):
         return self.model_copy(update={"actions": tuple(actions)})
 
 
-def topology_key(topology: Topology) -> str:
-    """Return a hash of the values of ``topology`` that differ from their defaults, so a new field changes none."""
-    raw = topology.model_dump(mode="json", exclude_defaults=True, exclude={"limits"})
-    resources = [resource for service in raw.get("services", {}).values() for resource in service["group"]]
-    guests = [owner.get("guest") or {} for owner in (raw, *raw["nodes"].values())]
-    for guest in guests:  # a package or an image counts by its name, wherever the project is checked out
-        guest.update(resolve_guest_paths(guest, lambda path: Path(path).name))
-    for owner in (*resources, *guests):
-        owner.pop("writable", None)  # it changes the clients, and not the cluster
-        for content in owner.get("files", {}).values():
-            if isinstance(content, dict):
-                del content["source"]  # the hash stands for the files, wherever the project is checked out
-    return hashlib.sha256(yaml.safe_dump(raw, sort_keys=False).encode()).hexdigest()[:12]
-
-
 def probe_interval_for(topology: Topology) -> float:
     """Return the seconds between probes in an episode, which only has to tell whether a budget was exceeded.
 
@@ -236,14 +233,32 @@ def check_topology_path(schedule: Schedule, file: Path, project_folders: Sequenc
         check_paths([("topology", str(path))], named_folders(file.parent, project_folders), str(file))
 
 
-def parse_schedule(raw: Mapping[str, Any], origin: str) -> Schedule:
+def topology_lookup(file: Path) -> TopologyLookup:
+    """Return a function that finds the topologies of the schedules in ``file``, as the current project has them."""
+
+    @functools.cache
+    def load(text: str) -> Topology | None:
+        try:
+            schedule, folders = Schedule.model_validate_json(text), current_project().topologies
+            check_topology_path(schedule, file, folders)
+            return load_with_overrides(schedule.topology, folders, schedule.changes, "the schedule")
+        except (FencelineError, TopologyError, ValidationError):  # whatever uses the schedule reports it
+            return None
+
+    return lambda raw: load(json.dumps({key: raw.get(key) for key in ("topology", "changes")}, default=str))
+
+
+def parse_schedule(raw: Mapping[str, Any], origin: str, topology_for: TopologyLookup = lambda raw: None) -> Schedule:
     """Validate the parsed YAML ``raw`` as a schedule. ``origin`` names it in error messages.
+
+    A schedule that was saved needs the ``topology_lookup`` of its file, because it may have to be converted.
 
     Raises:
         ScheduleError: With all errors at once.
+        FormatError: If it has an unknown format.
     """
     try:
-        return Schedule.model_validate(raw)
+        return Schedule.model_validate(SCHEDULES.upgraded(raw, origin, topology_for))
     except ValidationError as error:
         raise ScheduleError(errors_text(origin, error)) from error
 
@@ -252,15 +267,21 @@ def load_schedule(path: Path | str) -> Schedule:
     """Read the schedule in the file ``path``.
 
     Raises:
-        ScheduleError: If it cannot be read or is invalid.
+        ScheduleError, FormatError: If it cannot be read or is invalid.
     """
     path = Path(path)
-    return parse_schedule(read_mapping(path, ScheduleError, "topology and actions"), str(path))
+    raw = with_version_of_run(read_mapping(path, ScheduleError, "topology and actions"), path)
+    return parse_schedule(raw, str(path), topology_lookup(path))
+
+
+def schedule_fields(schedule: Schedule) -> dict[str, Any]:
+    """Return ``schedule`` as JSON-like data for ``parse_schedule``."""
+    return SCHEDULES.stamped(schedule.model_dump(mode="json", by_alias=True, exclude_defaults=True))
 
 
 def dump_schedule(schedule: Schedule) -> str:
     """Return ``schedule`` as YAML for ``load_schedule``. Equal schedules give the same text."""
-    fields = schedule.model_dump(mode="json", by_alias=True, exclude_defaults=True)
+    fields = schedule_fields(schedule)
     actions = fields.pop("actions", [])
     lines = [yaml.safe_dump(fields, sort_keys=False, allow_unicode=True, width=10_000)]
     lines += ["actions:\n"] if actions else ["actions: []\n"]
@@ -317,6 +338,8 @@ def schedule_errors(schedule: Schedule, topology: Topology, file: Path | None = 
         return node_by_role[text]
 
     for number, action in enumerate(schedule.actions):
+        if action.not_converted:
+            continue
         field = field_text(("actions", number), file, root)
         try:
             reason = incompatibility(

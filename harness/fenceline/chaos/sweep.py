@@ -80,8 +80,12 @@ class SweepPlan:
     @property
     def key(self) -> str:
         """A hash that detects a resumption with a different plan."""
+        return self.key_with(dump_schedule(self.base))
+
+    def key_with(self, base: str) -> str:
+        """Return the ``key`` of this plan for the schedule with the text ``base``."""
         content = [
-            dump_schedule(self.base),
+            base,
             self.second_fault,
             self.parameters,
             self.first_moment,

@@ -96,14 +96,11 @@ class Guest(Strict):
 
     @model_serializer(mode="wrap")
     def _omit_unused_fields(self, serialize: SerializerFunctionWrapHandler) -> dict[str, Any]:
-        """Omit what an ``image`` excludes, so that the result can be loaded again.
-
-        An unset ``image`` is omitted too, so that the topology hashes in older chaos schedules still match.
-        """
-        values = serialize(self).items()
+        """Omit what an ``image`` excludes, so that the result can be loaded again."""
+        values: dict[str, Any] = serialize(self)
         if self.image:
-            return {name: value for name, value in values if name in (*_IMAGE_FIELDS, "debs")}
-        return {name: value for name, value in values if name not in _IMAGE_FIELDS}
+            return {name: value for name, value in values.items() if name in (*_IMAGE_FIELDS, "debs")}
+        return values
 
     def merged_over(self, base: Guest) -> Guest:
         """Return this guest merged over ``base``: its release wins if it is set, and the other fields are combined.

@@ -1,7 +1,7 @@
-"""Converts a topology that Fenceline 1.0 saved with a run, so that it describes the same cluster today.
+"""Converts a topology that an earlier release saved with a run, so that it describes the same cluster today.
 
-A saved topology states every field that its release had. This adds the fields for what 1.0 did without a field, and
-whose defaults now differ. The names and values here are those of 1.0, and never change.
+A saved topology states every field that its release had. This adds the fields for what that release did without a
+field, and whose defaults now differ. The names and values here are those of the past, and never change.
 """
 
 from __future__ import annotations
@@ -13,6 +13,8 @@ from typing import Any
 from fenceline.model.stored_data import Document
 from fenceline.model.units import parse_duration
 
+#: Up to 2.0, HAProxy had this placeholder. Nothing ran it.
+HAPROXY_AGENT_OF_2_0 = "ocf:heartbeat:nginx"
 _HAPROXY_DEFAULTS = {
     "default-server": "fall 1 rise 1",
     "retries": "1",

@@ -53,9 +53,9 @@ class Point:
         return run_failover_time(failover_times(self.runs), has_passed=False)
 
     @property
-    def is_from_1_0(self) -> bool:
-        """See ``Figures.is_from_1_0``."""
-        return self.runs[-1].is_from_1_0
+    def era(self) -> str:
+        """See ``Figures``."""
+        return self.runs[-1].era
 
     @property
     def budget_s(self) -> float | None:
@@ -64,8 +64,8 @@ class Point:
 
 
 def comparable_points(points: Sequence[Point]) -> list[Point]:
-    """Return those of ``points`` that are on the same side of the upgrade from Fenceline 1.0 as the last one."""
-    return [point for point in points if point.is_from_1_0 == points[-1].is_from_1_0]
+    """Return those of ``points`` that are of the same era as the last one."""
+    return [point for point in points if point.era == points[-1].era]
 
 
 def builds_of(runs: Sequence[Figures]) -> dict[str, Build]:

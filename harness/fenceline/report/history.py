@@ -36,13 +36,13 @@ from fenceline.model.run_folder import (
 from fenceline.model.units import parse_duration
 from fenceline.model.verdict import Verdict, time_scale_text
 from fenceline.report.changes import flat_settings
+from fenceline.report.history_migration import MIGRATIONS, era_of, titles_of, upgraded_settings
 from fenceline.report.stats import Duration, run_failover_time
 
 NAME = "history.sqlite"
 VIRTUAL = "virtual"  # the driver whose times do not depend on the host
 _MAX_SECONDS = 1e10  # a larger duration comes from a damaged file
-_PLACEHOLDER = re.compile(r"<[^<>]+>")
-_VERSION = 1  # of the schema
+_VERSION = len(MIGRATIONS) + 1  # of the format
 _SCHEMA = """
 CREATE TABLE IF NOT EXISTS run (
     id INTEGER PRIMARY KEY, folder TEXT NOT NULL UNIQUE, begun TEXT NOT NULL, scenario TEXT NOT NULL,
@@ -58,6 +58,7 @@ CREATE TABLE IF NOT EXISTS build (
     run INTEGER PRIMARY KEY REFERENCES run(id) ON DELETE CASCADE, build TEXT NOT NULL, build_number TEXT NOT NULL,
     is_seeded INTEGER NOT NULL);
 CREATE TABLE IF NOT EXISTS settings (topology_key TEXT PRIMARY KEY, settings TEXT NOT NULL);
+CREATE TABLE IF NOT EXISTS era (topology_key TEXT PRIMARY KEY, era TEXT NOT NULL);
 CREATE TABLE IF NOT EXISTS accepted (name TEXT, begun TEXT, host TEXT, PRIMARY KEY (name, begun, host));
 CREATE TABLE IF NOT EXISTS gate (name TEXT, begun TEXT, host TEXT, verdict TEXT, PRIMARY KEY (name, begun, host));
 CREATE INDEX IF NOT EXISTS run_key ON run (topology, scenario, driver, begun);
@@ -141,6 +142,7 @@ class Figures:
     ``build`` and ``build_number`` are from ``build_facts``, and ``settings`` from ``flat_settings``.
     ``is_accepted`` marks the first run of a regression that the user has accepted. ``feature`` is the
     file of the scenario, if it has one. ``gate_verdict`` is that of a percentile gate whose last run this is.
+    ``era`` is a key of ``ERAS`` if the run was measured in another way than today, and otherwise "".
     """
 
     series: Series
@@ -163,11 +165,7 @@ class Figures:
     is_accepted: bool = False
     feature: str = ""
     gate_verdict: str = Verdict.PASS
-
-    @property
-    def is_from_1_0(self) -> bool:
-        """Whether Fenceline 1.0 measured it, with kinder defaults. That recorded no version, and knew no hardware."""
-        return "boot_time" in self.settings and "hardware" not in self.settings
+    era: str = ""
 
     def of_service(self, service: str) -> Figures:
         """Return the figures of ``service`` alone."""
@@ -236,16 +234,38 @@ def opened(path: Path | str) -> Iterator[sqlite3.Connection]:
 
 
 def _prepare(db: sqlite3.Connection) -> None:
-    """Create the missing tables. Raise sqlite3.DatabaseError if the file has another schema version."""
+    """Create the missing tables, and convert an earlier format. Raise sqlite3.DatabaseError if it is unknown."""
     db.execute("PRAGMA foreign_keys = ON")
     version, tables = db.execute(
         "SELECT user_version, (SELECT count(*) FROM sqlite_master) FROM pragma_user_version"
     ).fetchone()
     if not tables:
         db.execute(f"PRAGMA user_version = {_VERSION}")
-    elif version != _VERSION:
-        raise sqlite3.DatabaseError("another version wrote this history; delete it, and `fenceline report` rebuilds it")
+    elif version > _VERSION:
+        raise sqlite3.DatabaseError(
+            f"this history has format {version}, and this Fenceline reads formats up to {_VERSION}: upgrade Fenceline"
+        )
+    elif version < 1:
+        raise sqlite3.DatabaseError(
+            "this file has no format of a history; delete it, and `fenceline report` rebuilds it"
+        )
     db.executescript(_SCHEMA)
+    if tables and version < _VERSION:
+        _migrate(db)
+
+
+def _migrate(db: sqlite3.Connection) -> None:
+    """Convert the history in one transaction, unless another process has just done so."""
+    db.execute("PRAGMA secure_delete = ON")  # a value that a migration masks must not stay in a free page
+    db.execute("BEGIN IMMEDIATE")
+    with db:
+        (version,) = db.execute("PRAGMA user_version").fetchone()
+        try:
+            for migrate in MIGRATIONS[version - 1 :]:
+                migrate(db)
+        except (ValueError, TypeError, AttributeError) as error:
+            raise sqlite3.DataError(f"a run's record is damaged: {error}") from error
+        db.execute(f"PRAGMA user_version = {_VERSION}")
 
 
 def topology_series_key(content: bytes) -> str:
@@ -319,7 +339,10 @@ def record_run(db: sqlite3.Connection, folder: Path | str, build: Mapping[str, s
     )
     db.execute("INSERT INTO build VALUES (?, ?, ?, ?)", (inserted.lastrowid, *build_row))
     settings = _settings(topology)
-    db.execute("INSERT OR IGNORE INTO settings VALUES (?, ?)", (topology_series_key(topology), json.dumps(settings)))
+    key = topology_series_key(topology)
+    db.execute("INSERT OR IGNORE INTO settings VALUES (?, ?)", (key, json.dumps(upgraded_settings(settings))))
+    if era := era_of(settings):
+        db.execute("INSERT OR IGNORE INTO era VALUES (?, ?)", (key, era))
     if budget := _budget_s(settings, service):
         db.execute("INSERT INTO budget VALUES (?, ?)", (inserted.lastrowid, budget))
     return not replaced
@@ -446,31 +469,21 @@ def _runs(db: sqlite3.Connection) -> list[Figures]:
     names = _SoftwareNames()
     cursor = db.execute(
         "SELECT run.*, build, build_number, is_seeded, budget.seconds AS budget, accepted.rowid AS accepted, "
-        "gate.verdict AS gate FROM run LEFT JOIN gate USING (name, begun, host) "
+        "gate.verdict AS gate, era FROM run LEFT JOIN era USING (topology_key) "
+        "LEFT JOIN gate USING (name, begun, host) "
         "LEFT JOIN accepted USING (name, begun, host) LEFT JOIN build ON build.run = id "
         "LEFT JOIN budget ON budget.run = id ORDER BY begun, folder"
     )
     named = [sqlite3.Row(cursor, values) for values in cursor]
-    titles = {_test_of(row): row["scenario"] for row in named if not _PLACEHOLDER.search(row["scenario"])}
-    return [_figures(row, incidents[row["id"]], settings.get(row["topology_key"], {}), names, titles) for row in named]
-
-
-def _test_of(row: sqlite3.Row) -> tuple[str, str]:
-    """Return the test id of a run without its file, and its topology."""
-    return row["origin"].partition("::")[2], row["topology"]
+    return [
+        _figures(row, title, incidents[row["id"]], settings.get(row["topology_key"], {}), names)
+        for row, title in zip(named, titles_of(named), strict=True)
+    ]
 
 
 def _figures(
-    row: sqlite3.Row,
-    incidents: list[IncidentFigures],
-    settings: Mapping[str, str],
-    names: _SoftwareNames,
-    titles: Mapping[tuple[str, str], str],
+    row: sqlite3.Row, title: str, incidents: list[IncidentFigures], settings: Mapping[str, str], names: _SoftwareNames
 ) -> Figures:
-    title = row["scenario"]
-    # Version 1.0 left an outline's placeholders in the title. The test id is the same, and joins the two series.
-    if _PLACEHOLDER.search(title) and _feature_of(row["origin"]):
-        title = titles.get(_test_of(row), title)
     versions = json.loads(row["versions"])
     kind, feature = RunKind.SEEDED_DEFECT if row["is_seeded"] else RunKind.SCENARIO, _feature_of(row["origin"])
     is_chaos = row["scenario"].startswith("chaos:") and not feature
@@ -501,6 +514,7 @@ def _figures(
         is_accepted=row["accepted"] is not None,
         feature=feature,
         gate_verdict=row["gate"] or Verdict.PASS,
+        era=row["era"] or "",
     )
 
 

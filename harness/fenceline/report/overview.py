@@ -14,6 +14,7 @@ from fenceline.model.verdict import Verdict
 from fenceline.report.builds import Build, Point, builds_of, comparable_points, points_of
 from fenceline.report.changes import topology_changes
 from fenceline.report.history import Figures, RunKind, Series, failover_times
+from fenceline.report.history_migration import ERAS
 from fenceline.report.regression import Regression, find_regression, undecided_text
 from fenceline.report.stats import Duration, duration_percentile
 
@@ -21,7 +22,7 @@ COLUMNS = ("Scenario", "Result", "Downtime", "Budget", "Used", "Change", "p95")
 #: The plots and the p95 cover this many builds of a scenario.
 RECENT_BUILDS = 30
 _MIN_P95_RUNS = 5
-#: The upgrade from Fenceline 1.0 is pointed out in this many builds of a scenario.
+#: The start of a new era is pointed out in this many builds of a scenario.
 _UPGRADE_BUILDS = 5
 _SMALLEST_SHOWN_S = 0.005
 _NO_VALUE = "-"
@@ -65,15 +66,19 @@ class Row:
             return str(self.regression or "")
         # The upgrade may have made the failover faster, which does not show that the cluster was repaired.
         earlier = find_regression(self.before_upgrade) if self.before_upgrade else None
-        return f"{undecided_text(self.points)} {f'Under Fenceline 1.0: {earlier}' if earlier else ''}".strip()
+        return f"{undecided_text(self.points)} {f'Under {self.earlier_era}: {earlier}' if earlier else ''}".strip()
+
+    @property
+    def earlier_era(self) -> str:
+        """The era that has ended in the last few builds, or ""."""
+        eras = [point.era for point in self.points[-1 - _UPGRADE_BUILDS :] if point.era]
+        return eras[-1] if eras and not self.latest.era else ""
 
     @property
     def before_upgrade(self) -> list[Point]:
-        """The builds that Fenceline 1.0 ran, if it has been replaced in the last few builds. Otherwise none."""
-        is_recent = any(point.is_from_1_0 for point in self.points[-1 - _UPGRADE_BUILDS :])
-        return (
-            [point for point in self.points if point.is_from_1_0] if is_recent and not self.latest.is_from_1_0 else []
-        )
+        """The builds of the ``earlier_era``."""
+        era = self.earlier_era
+        return [point for point in self.points if point.era == era] if era else []
 
     @property
     def verdict(self) -> Verdict:
@@ -143,7 +148,7 @@ class Row:
             f"longest of {count} runs" if count > 1 else "",
             "percentile gate not met" if self.has_failed_gate else "",
             f"{other.service} was down {other.cells['Downtime']} of {other.cells['Budget']}" if other else "",
-            f"{seconds_text(former)} with Fenceline 1.0" if former else "",
+            f"{seconds_text(former)} with {self.earlier_era}" if former else "",
             "" if self.is_current else f"last ran {self.latest.build.begun[:10]}",
         )
         return ", ".join(filter(None, parts))
@@ -205,8 +210,9 @@ class Overview:
         parts = [_passed_text(own, noun) for own, noun in ((scenarios, "scenario"), (chaos, "chaos run")) if own]
         if self.regressions:
             parts[0] += f", {'but' if all(scenarios) else 'and'} {len(self.regressions)} became slower"
-        if upgraded := sum(row.regression.spans_upgrade for row in self.regressions if row.regression):
-            parts[0] += f" ({upgraded} perhaps only by the upgrade from Fenceline 1.0)"
+        eras = [row.regression.earlier_era for row in self.regressions if row.regression and row.regression.earlier_era]
+        if eras:
+            parts[0] += f" ({len(eras)} perhaps only by the upgrade from {eras[0]})"
         if missing := len(self.rows) - len(current):
             parts.append(f"{missing} more did not run in the latest build")
             outdated = (row for row in self.rows if not row.is_current)
@@ -235,19 +241,21 @@ class Overview:
 
     @property
     def upgrade_lines(self) -> list[str]:
-        """After an upgrade from Fenceline 1.0: what it means for the figures, and which settings have changed."""
-        changed: dict[str, dict[str, None]] = {}
+        """At the start of an era: what that means for the figures, and which settings have changed."""
+        changed: dict[tuple[str, str], dict[str, None]] = {}
         for row in (row for row in self.rows if row.is_current and row.before_upgrade):
             changes = topology_changes(row.before_upgrade[-1].runs[-1].settings, row.latest.runs[-1].settings)
-            changed.setdefault(row.series.topology, {}).update(dict.fromkeys(map(str, changes)))
-        if not changed:
-            return []
-        return [
-            "The figures of Fenceline 1.0 are not comparable: the default hardware is now a server, and a setting that "
-            "a topology does not state has the software's own default. State the values that your cluster has, then "
-            f"run `fenceline runs trend --accept` if it is slower. See {documentation('reference/stability.md')}.",
-            *(f"Since 1.0, in {name}: {', '.join(changes)}." for name, changes in sorted(changed.items()) if changes),
+            changed.setdefault((row.earlier_era, row.series.topology), {}).update(dict.fromkeys(map(str, changes)))
+        lines = [
+            f"The figures of {era} are not comparable: {ERAS.get(era, 'they were measured in another way')}. State the "
+            "values that your cluster has, then run `fenceline runs trend --accept` if it is slower. See "
+            f"{documentation('reference/stability.md')}."
+            for era in sorted({era for era, _ in changed})
         ]
+        for (era, name), texts in sorted(changed.items()):
+            if texts:
+                lines.append(f"Since {era}, in {name}: {', '.join(texts)}.")
+        return lines
 
     def text(self) -> str:
         """Return the sentence, the table and the regressions for a terminal. The long titles are the last column."""

@@ -59,7 +59,7 @@ class Regression:
         phase: (name, seconds before, seconds after) for the phase that grew most, if one did.
         phases: The same for every phase.
         changes: The differences between the first slow build and the last one that was measured before it.
-        spans_upgrade: Whether it compares figures of Fenceline 1.0 with later ones.
+        earlier_era: The era of the earlier figures if that of the later ones is another, and otherwise "".
     """
 
     since: Build
@@ -68,7 +68,7 @@ class Regression:
     after: Duration
     phase: tuple[str, float, float] | None
     changes: tuple[Change, ...]
-    spans_upgrade: bool = False
+    earlier_era: str = ""
     phases: tuple[tuple[str, float, float], ...] = ()
 
     def __str__(self) -> str:
@@ -78,8 +78,10 @@ class Regression:
         if self.phase:
             name, before_s, after_s = self.phase
             text += f' The phase "{name}" grew from {before_s:.2f} to {bound}{after_s:.2f} s.'
-        if self.spans_upgrade:
-            text += " The earlier figure is from Fenceline 1.0, so the cause may be the upgrade, and not the cluster."
+        if self.earlier_era:
+            text += (
+                f" The earlier figure is from {self.earlier_era}, so the cause may be the upgrade, and not the cluster."
+            )
         if self.changes:
             return f"{text} Changed: {changes_text(self.changes)}."
         return f"{text} No change of a package or of the topology was recorded."
@@ -125,7 +127,7 @@ def find_regression(points: Sequence[Point]) -> Regression | None:
     A CI job runs a scenario once for a push, and many times at night. The noise of the single runs would hide steps
     and raise false flags. So a single run counts only until the next build with repeats.
 
-    The builds since an upgrade from 1.0 are tested alone first, because the step at the upgrade would hide theirs.
+    The builds of the latest era are tested alone first, because the step at its start would hide theirs.
     """
     comparable = comparable_points(points)
     if len(comparable) < len(points) and (regression := find_regression(comparable)):
@@ -153,6 +155,7 @@ def _find(samples: list[_Sample], first_start: int) -> Regression | None:
         (name, _phase_level_s(before, name), _phase_level_s(recent, name)) for name in _phase_names([*recent, *before])
     )
     phases = [phase for phase in levels if phase[2] > phase[1]]
+    eras = {run.era for run in _runs([*before, *recent])}
     return Regression(
         since=first.build,
         first_run=first.runs[0].folder,
@@ -161,7 +164,7 @@ def _find(samples: list[_Sample], first_start: int) -> Regression | None:
         phase=max(phases, key=lambda phase: phase[2] - phase[1], default=None),
         phases=levels,
         changes=first.changes,
-        spans_upgrade=len({run.is_from_1_0 for run in _runs([*before, *recent])}) > 1,
+        earlier_era=max(eras) if len(eras) > 1 else "",
     )
 
 

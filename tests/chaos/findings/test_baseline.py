@@ -85,7 +85,7 @@ def summary_of(text: str, *outcomes: Outcome | None, topology: str = "web-iscsi"
         ("- reason", "  reason", "baseline.yaml:6: not YAML: the key 'reason' is in line"),
         ("[web-iscsi]", "web-iscsi-3", "topologies: "),
         ("fence-race", "''", "cause: "),
-        ("cause: fence-race", "causes: [hang node=active]", "as in version 1"),
+        ("cause: fence-race", "causes: [hang node=active]", "causes: there is no such field"),
         ("10s", "long", "harm.single mount.twice: "),
         ("{twice: 10s}", "[any]", "harm.single mount: "),
         ("single mount", "one mount", "no invariant 'one mount'"),

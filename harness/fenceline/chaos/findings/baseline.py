@@ -12,13 +12,15 @@ from pathlib import Path
 from typing import Annotated
 
 import yaml
-from pydantic import AfterValidator, BeforeValidator, Field, ValidationError, model_validator
+from pydantic import AfterValidator, BeforeValidator, Field, ValidationError
 
 from fenceline.chaos.findings.finding import Finding, Violation
+from fenceline.chaos.migrations.baselines import BASELINE_ENTRIES, NOT_CONVERTED
 from fenceline.core.errors import FencelineError
 from fenceline.core.paths import plain_file, replace_file
 from fenceline.judge.registry import INVARIANTS
 from fenceline.model.documents import errors_text, parse_yaml, regular_file
+from fenceline.model.stored_data import FormatError
 from fenceline.model.strict import SingleLine, Strict, single_line
 from fenceline.model.units import Duration
 
@@ -64,32 +66,30 @@ class Entry(Strict):
     cause: _Text
     harm: dict[Annotated[str, AfterValidator(_checked_invariant)], _Bounds] = Field(min_length=1)
 
-    @model_validator(mode="before")
-    @classmethod
-    def _refuse_faults(cls, raw: object) -> object:
-        if isinstance(raw, dict) and "causes" in raw:
-            raise ValueError(
-                "this entry names faults, as in version 1: remove it, and accept the finding again: "
-                "the next campaign that has it prints the command, `fenceline chaos accept`"
-            )
-        return raw
-
     def has_cause(self, finding: Finding) -> bool:
         """Return whether the entry is about ``finding``, whatever its harm."""
-        return finding.topology in self.topologies and finding.key == self.cause
+        return bool(finding.cause) and finding.topology in self.topologies and finding.key == self.cause
 
     def covers(self, violation: Violation) -> bool:
         """Return whether ``violation`` is within the entry's bound."""
         return violation.seconds <= self.harm.get(violation.invariant, {}).get(violation.kind, -1)
 
 
+class InactiveEntry(Strict):
+    """An entry that accepts nothing. ``not_converted`` says why it has no meaning today, and what to do."""
+
+    reason: Annotated[str, AfterValidator(_checked_reason)]
+    not_converted: _Text
+
+
 @dataclass(frozen=True)
 class Baseline:
-    """The ``entries`` of the file ``path``, each with the number of its first line, as of the day ``today``."""
+    """The entries of the file ``path``, each with the number of its first line, as of the day ``today``."""
 
     path: Path
     today: date
     entries: tuple[tuple[int, Entry], ...] = ()
+    inactive: tuple[tuple[int, InactiveEntry], ...] = ()
 
     def has_expired(self, entry: Entry) -> bool:
         """Return whether the last day of ``entry`` is over."""
@@ -120,6 +120,13 @@ class Baseline:
             if not topologies.isdisjoint(entry.topologies) and not any(map(entry.has_cause, findings))
         ]
 
+    def describe_inactive(self) -> list[str]:
+        """Describe each entry that accepts nothing."""
+        return [
+            f"accepts nothing: {self.path.name}:{line}: {entry.reason} ({entry.not_converted})"
+            for line, entry in self.inactive
+        ]
+
     def _describe(self, line: int, entry: Entry) -> str:
         expiry = f" ({'expired after' if self.has_expired(entry) else 'until'} {entry.until})" if entry.until else ""
         return f"{self.path.name}:{line}{expiry}: {entry.reason}"
@@ -131,7 +138,13 @@ def load_baseline(path: Path, today: date) -> Baseline:
     Raises:
         BaselineError: If it cannot be read or is invalid.
     """
-    return Baseline(path, today, _parse(_read(path), path))
+    numbered = _parse(_read(path), path)
+    return Baseline(
+        path,
+        today,
+        tuple((line, entry) for line, entry in numbered if isinstance(entry, Entry)),
+        tuple((line, entry) for line, entry in numbered if isinstance(entry, InactiveEntry)),
+    )
 
 
 def add_entries(path: Path, entries: Iterable[Entry]) -> str:
@@ -141,10 +154,7 @@ def add_entries(path: Path, entries: Iterable[Entry]) -> str:
         BaselineError: If the file is invalid or cannot be written. It is then unchanged.
     """
     before, entries = _read(path) if plain_file(path).exists() else "", list(entries)
-    added = "\n".join(
-        yaml.safe_dump([entry.model_dump(exclude_none=True)], sort_keys=False, allow_unicode=True, width=2**20)
-        for entry in entries
-    )
+    added = "\n".join(map(_entry_text, entries))
     after = before + ("" if not before else "\n" if before.endswith("\n") else "\n\n") + added
     expected = [*(entry for _, entry in _parse(before, path)), *entries]
     try:
@@ -163,6 +173,11 @@ def add_entries(path: Path, entries: Iterable[Entry]) -> str:
     return added
 
 
+def _entry_text(entry: Entry) -> str:
+    fields = BASELINE_ENTRIES.stamped(entry.model_dump(exclude_none=True))
+    return yaml.safe_dump([fields], sort_keys=False, allow_unicode=True, width=2**20)
+
+
 def _read(path: Path) -> str:
     try:
         return regular_file(path).read_bytes().decode()
@@ -172,7 +187,7 @@ def _read(path: Path) -> str:
         raise BaselineError(f"{path}: {error.strerror}; name the baseline with --baseline") from error
 
 
-def _parse(text: str, path: Path) -> tuple[tuple[int, Entry], ...]:
+def _parse(text: str, path: Path) -> tuple[tuple[int, Entry | InactiveEntry], ...]:
     try:
         raw = parse_yaml(text)  # This checks the document's size first.
         root = yaml.compose(text, yaml.SafeLoader)
@@ -188,9 +203,18 @@ def _parse(text: str, path: Path) -> tuple[tuple[int, Entry], ...]:
     for raw_entry, node in zip(raw, root.value, strict=True):
         line = node.start_mark.line + 1
         try:
-            entries.append((line, Entry.model_validate(raw_entry)))
+            entries.append((line, _parse_entry(raw_entry, f"{path}:{line}")))
+        except FormatError as error:
+            problems.append(error.message)
         except ValidationError as error:
             problems.append(errors_text(f"{path}:{line}", error))
     if problems:
         raise BaselineError("\n".join(problems))
     return tuple(entries)
+
+
+def _parse_entry(raw: object, origin: str) -> Entry | InactiveEntry:
+    if not isinstance(raw, dict):
+        return Entry.model_validate(raw)  # which says what is expected
+    fields = BASELINE_ENTRIES.upgraded(raw, origin)
+    return InactiveEntry.model_validate(fields) if NOT_CONVERTED in fields else Entry.model_validate(fields)

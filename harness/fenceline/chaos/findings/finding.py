@@ -3,17 +3,20 @@
 from __future__ import annotations
 
 import hashlib
+import json
 from collections.abc import Iterable
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Annotated
 
-from pydantic import Field, TypeAdapter, ValidationError
+from pydantic import Field, TypeAdapter
 
+from fenceline.chaos.migrations.campaigns import FINDING_LISTS, findings_document
 from fenceline.core.errors import FencelineError
 from fenceline.core.paths import replace_file
 from fenceline.judge.registry import INVARIANTS
-from fenceline.model.documents import regular_file
+from fenceline.model.documents import parse_json, regular_file
+from fenceline.model.stored_data import FormatError
 from fenceline.model.strict import SingleLine
 
 #: The file in a campaign's folder from which ``fenceline chaos accept`` reads the findings.
@@ -77,7 +80,14 @@ class Finding:
     @property
     def key(self) -> str:
         """What a baseline accepts. Two symptoms have the same cause only if they follow the same faults."""
-        return f"{self.cause} after {' + '.join(self.faults) or 'no fault'}" if self.is_symptom else self.cause
+        if not self.is_symptom:
+            return self.cause
+        return f"{self.cause or 'not recorded'} after {' + '.join(self.faults) or 'no fault'}"
+
+    @property
+    def is_undiagnosed(self) -> bool:
+        """Whether it is a symptom that has no name, and so cannot be recognised in another run."""
+        return self.is_symptom and not self.cause
 
     @property
     def id(self) -> str:
@@ -107,19 +117,23 @@ def save_findings(folder: Path, findings: Iterable[Finding]) -> None:
     Raises:
         OSError: If the file cannot be written.
     """
-    replace_file(folder / FINDINGS_FILE, FINDINGS.dump_json(list(findings), indent=1))
+    document = {"findings": FINDINGS.dump_python(list(findings), mode="json")}
+    replace_file(folder / FINDINGS_FILE, json.dumps(FINDING_LISTS.stamped(document), indent=1))
 
 
 def load_findings(folder: Path) -> list[Finding]:
     """Read the findings in the campaign's ``folder``, which is untrusted.
 
     Raises:
-        FindingError: If the file is missing or malformed.
+        FindingError, FormatError: If the file is missing or malformed.
     """
     path = folder / FINDINGS_FILE
     try:
-        return FINDINGS.validate_json(regular_file(path).read_bytes(), strict=True)
+        document = FINDING_LISTS.upgraded(findings_document(parse_json(regular_file(path).read_bytes())), str(path))
+        return FINDINGS.validate_json(json.dumps(document.get("findings")), strict=True)
     except OSError as error:
         raise FindingError(f"{path}: {error.strerror}; name a campaign's folder with --campaign") from error
-    except ValidationError as error:
+    except FormatError:
+        raise
+    except ValueError as error:
         raise FindingError(f"{path}: not a list of findings; resume that campaign to write it again") from error

@@ -219,7 +219,7 @@ class Triage:
     def _shrunk(self, case: Case, trials: Trials, tried: list[Schedule]) -> Case:
         """Return ``case`` with as few faults as the runs so far allow, and add their schedules to ``tried``."""
         original, case = case.finding, replace(case, notes=[])
-        if self.baseline.accepts(original):
+        if self.baseline.accepts(original) or original.is_undiagnosed:
             return case
         if not self.shrinks:
             return replace(case, is_minimal=True, is_shrunk=True, notes=["a step failed, so it is not shrunk"])

@@ -33,9 +33,9 @@ from fenceline.chaos.schedule import (
     probe_interval_for,
     resolve_roles,
     service_of,
-    topology_key,
 )
 from fenceline.chaos.step_writer import StepWriter
+from fenceline.chaos.topology_key import topology_key
 from fenceline.core.distribution import DISTRIBUTION
 from fenceline.core.errors import FaultError, FencelineError
 from fenceline.faults import FAULTS, duration_of, make_fault

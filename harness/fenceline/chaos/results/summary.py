@@ -185,6 +185,7 @@ class CampaignSummary:
         )
         reasons = {
             "it violates safety": any(violation.is_safety for violation in unaccepted),
+            "its cause was not recorded": finding.is_undiagnosed,
             "one fault is enough": case.is_minimal and case.fault_count <= 1,
             f"it was fixed on {known.fixed[:10]}, and has come back": has_returned,
             "its entry has expired": self.baseline.is_overdue(finding),
@@ -260,6 +261,7 @@ class CampaignSummary:
         findings, topologies = [each.case.finding for each in self.findings], {each.topology for each in self.episodes}
         unused = self.baseline.describe_unused(findings, topologies)
         lines += [f"matched nothing: {entry}" for entry in unused]
+        lines += self.baseline.describe_inactive()
         states = Counter(cause.state for cause in self.causes)
         lines += [self.tally, "causes: " + ", ".join(f"{states[state]} {state}" for state in FindingState)]
         return lines + ([f"inconclusive: {self.inconclusive_reason}"] if self.inconclusive_reason else [])

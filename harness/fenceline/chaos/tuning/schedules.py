@@ -10,7 +10,8 @@ from typing import Any
 
 from fenceline.chaos.experiment import trial_seed, varied
 from fenceline.chaos.random_stream import RandomStream
-from fenceline.chaos.schedule import ACTIVE_NODE_NOW, Action, Schedule, topology_key, topology_of
+from fenceline.chaos.schedule import ACTIVE_NODE_NOW, Action, Schedule, topology_of
+from fenceline.chaos.topology_key import topology_key
 from fenceline.faults.parameters import LUN
 from fenceline.model.fencing import SBD
 from fenceline.model.topology import Topology

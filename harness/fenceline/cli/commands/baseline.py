@@ -75,6 +75,8 @@ def accept(args: argparse.Namespace) -> int:
     if entries:
         added = add_entries(path, entries)
         print(f"added to {path}; review and commit it:\n{added}", end="")
+    for line in baseline.describe_inactive():
+        print(line)
     return 0
 
 
@@ -84,7 +86,7 @@ def _find(finding_id: str, known: Sequence[Finding], location: Path) -> Finding:
     if not findings:
         raise FindingError(
             f"no finding {finding_id!r} in {location}: name the campaign's folder with --campaign. If it ran in CI, "
-            "download its artifacts first. A finding of version 1.0 has no cause, and needs a new campaign"
+            "download its artifacts first"
         )
     if len({(finding.topology, finding.key) for finding in findings}) > 1:
         raise FindingError(f"different findings in {location} have the id {finding_id}: write the entry by hand")

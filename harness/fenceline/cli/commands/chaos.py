@@ -225,13 +225,21 @@ def checked_schedule(args: argparse.Namespace, project: Project) -> Schedule:
     topology = topology_of(schedule.model_copy(update={"topology_key": None}), project.topologies)
     check_schedule(schedule, topology, args.schedule, file)
     topology_of(schedule, project.topologies)
-    if schedule.fenceline and schedule.fenceline.partition(".")[0] != version(DISTRIBUTION).partition(".")[0]:
-        # The key leaves out the defaults, so it does not show that they have changed.
-        log_progress(
-            f"Fenceline {schedule.fenceline} generated this schedule, with other defaults for hardware and timeouts, "
-            f"so the result may differ: see {documentation('reference/stability.md')}"
-        )
+    note_other_defaults(schedule)
+    for action in schedule.actions:
+        if action.not_converted:
+            log_progress(f"skipped: {action}: {action.not_converted}")
     return schedule.model_copy(update={"driver": args.driver or schedule.driver})
+
+
+def note_other_defaults(schedule: Schedule) -> None:
+    """Say so if another major version generated ``schedule``. No ``topology_key`` shows that defaults have changed."""
+    if schedule.fenceline and schedule.fenceline.partition(".")[0] != version(DISTRIBUTION).partition(".")[0]:
+        log_progress(
+            f"Fenceline {schedule.fenceline} generated the schedule for {schedule.topology}, with other defaults for "
+            "hardware and timeouts. It runs on the topology as it is today, so the result may differ: see "
+            f"{documentation('reference/stability.md')}"
+        )
 
 
 def load_schedule_or_run(name: str) -> Schedule:

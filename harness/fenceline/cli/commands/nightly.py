@@ -31,7 +31,8 @@ from fenceline.chaos.results.allure import write_allure
 from fenceline.chaos.results.page import campaign_page
 from fenceline.chaos.results.summary import CampaignSummary, junit
 from fenceline.chaos.scenario_trials import ScenarioTrials
-from fenceline.chaos.schedule import SCHEDULE_FILE, Schedule, dump_schedule, parse_schedule, topology_key, topology_of
+from fenceline.chaos.schedule import SCHEDULE_FILE, Schedule, dump_schedule, parse_schedule, topology_of
+from fenceline.chaos.topology_key import topology_key
 from fenceline.chaos.workers import process
 from fenceline.chaos.workers.fleet import Fleet
 from fenceline.chaos.workers.identity import identity
@@ -44,6 +45,7 @@ from fenceline.cli.commands.chaos import (
     VIOLATED,
     ChaosError,
     checked_schedule,
+    note_other_defaults,
     output_folder,
     profile_folders,
     reap_dead,
@@ -143,6 +145,7 @@ def _check_resumption(store: CampaignStore, folder: Path, project: Project) -> N
         current = topology_of(schedule.model_copy(update={"topology_key": None}), project.topologies)
         if schedule.topology_key not in (None, topology_key(current)):
             raise ChaosError(f"{episode.topology} has changed since the campaign in {folder} began: use a new --output")
+        note_other_defaults(schedule)
     if episodes:
         log_progress(f"resuming the campaign of {episodes[0].begun}: its episodes so far are not run again")
 

@@ -1,0 +1,90 @@
+"""Converts the history of earlier releases, and the runs that they saved. Fenceline 1.0 and 2.0 wrote format 1.
+
+The runs of an earlier *era* were measured in another way. They stay in the history, but are not compared with later
+ones as if nothing had changed.
+"""
+
+from __future__ import annotations
+
+import json
+import re
+import sqlite3
+from collections.abc import Callable, Container, Mapping, Sequence
+
+from fenceline.model.fault_migration import MERGED_FAULTS
+from fenceline.model.topology_migration import HAPROXY_AGENT_OF_2_0
+
+_FIRST_ERA = "Fenceline 1.0"
+#: By the name of each earlier era: why its figures are not comparable with today's.
+ERAS = {
+    _FIRST_ERA: (
+        "the default hardware is now a server, and a setting that a topology does not state has the software's own "
+        "default"
+    )
+}
+_PLACEHOLDER = re.compile(r"<[^<>]+>")
+_GUEST_RELEASE = re.compile(r"((?:nodes\.[^.]+\.)?guest|upgrade)\.release")
+
+
+def era_of(saved_fields: Container[str]) -> str:
+    """Return the era of a run whose topology, as it was saved, has these fields. It is "" for the present one."""
+    return _FIRST_ERA if "boot_time" in saved_fields and "hardware" not in saved_fields else ""
+
+
+def upgraded_settings(settings: Mapping[str, str]) -> dict[str, str]:
+    """Return the ``flat_settings`` of any release as today's has them, so that an upgrade is no change of a cluster."""
+    upgraded = dict(settings)
+    for path, value in settings.items():
+        if guest := _GUEST_RELEASE.fullmatch(path):
+            upgraded.setdefault(f"{guest[1]}.firmware", "uefi")
+        owner, _, field = path.rpartition(".")
+        if (field, value, settings.get(f"{owner}.name")) == ("agent", HAPROXY_AGENT_OF_2_0, "haproxy"):
+            upgraded[path] = "systemd:haproxy"
+    return upgraded
+
+
+def titles_of(rows: Sequence[sqlite3.Row]) -> list[str]:
+    """Return the title of each of the ``rows`` of the table ``run``.
+
+    1.0 left an outline's placeholders in the title. A later run of the same test has the values, and joins the two
+    series. That run may be added at any time, so this is done on reading.
+    """
+
+    def test_of(row: sqlite3.Row) -> tuple[str, str]:
+        return row["origin"].partition("::")[2], row["topology"]
+
+    filled = {
+        test_of(row): row["scenario"]
+        for row in rows
+        if "::" in row["origin"] and not _PLACEHOLDER.search(row["scenario"])
+    }
+    return [
+        filled.get(test_of(row), row["scenario"]) if _PLACEHOLDER.search(row["scenario"]) else row["scenario"]
+        for row in rows
+    ]
+
+
+def _from_1(db: sqlite3.Connection) -> None:
+    for key, text in db.execute("SELECT topology_key, settings FROM settings").fetchall():
+        settings = {name: str(value) for name, value in json.loads(text).items()}
+        if era := era_of(settings):
+            db.execute("INSERT OR IGNORE INTO era VALUES (?, ?)", (key, era))
+        db.execute(
+            "UPDATE settings SET settings = ? WHERE topology_key = ?", (json.dumps(upgraded_settings(settings)), key)
+        )
+    tables = {name for (name,) in db.execute("SELECT name FROM sqlite_master WHERE type = 'table'")}
+    if "chaos_injection" in tables:
+        _rename_faults(db)
+
+
+def _rename_faults(db: sqlite3.Connection) -> None:
+    """Count the coverage of each fault that was merged for its successor."""
+    successors = {name: successor for name, (successor, _) in MERGED_FAULTS.items()}
+    for row, fault, beside in db.execute("SELECT rowid, fault, beside FROM chaos_injection").fetchall():
+        others = "+".join(sorted({successors.get(name, name) for name in beside.split("+")}))
+        query = "UPDATE chaos_injection SET fault = ?, beside = ? WHERE rowid = ?"
+        db.execute(query, (successors.get(fault, fault), others, row))
+
+
+#: The first converts format 1 to 2, and so on. The tables of today's format exist by then.
+MIGRATIONS: tuple[Callable[[sqlite3.Connection], None], ...] = (_from_1,)

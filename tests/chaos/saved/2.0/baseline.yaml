@@ -1,0 +1,12 @@
+# The findings of the nightly campaign that you have examined and accepted. Commit this file.
+# The campaign prints the command that adds an entry:
+#   fenceline chaos accept FINDING --reason 'why it is acceptable' [--until YYYY-MM-DD]
+# See reference/chaos-files.md in Fenceline's documentation.
+
+- reason: The directors share a power supply.
+  topologies:
+  - haproxy-keepalived
+  cause: monitor-slow after process-exhaustion node=standby + service-hang node=active service=web
+  harm:
+    failover budget:
+      never-returned: 16s
