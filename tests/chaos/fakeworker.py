@@ -15,7 +15,7 @@ from pathlib import Path
 
 from fenceline.chaos.findings.finding import Finding, Violation
 from fenceline.chaos.outcome import Outcome
-from fenceline.chaos.schedule import SCHEDULE_FILE, Schedule, dump_schedule
+from fenceline.chaos.schedule import Schedule, save_schedule
 from fenceline.chaos.workers.process import serve
 from fenceline.model.verdict import Verdict
 from fenceline.report.stats import Duration
@@ -37,7 +37,7 @@ def main() -> None:
         threading.Event().wait(behaviours.get("takes", 0.0))
         run = folder / "run"
         run.mkdir(parents=True)
-        (run / SCHEDULE_FILE).write_text(dump_schedule(schedule))
+        save_schedule(schedule, run)
         (run / "events.jsonl").write_text("x" * 5000)
         (run / "run.json").write_text("{}")
         (run / "timeline.svg").write_text('<svg><g id="a"/></svg>')

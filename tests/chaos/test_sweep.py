@@ -160,10 +160,10 @@ def test_the_cases_of_a_base_run(base):
 def test_a_violation_becomes_a_feature_that_names_its_point(base):
     cases = [(Point(7, 7.0, "bmc.request rs-01"), {"node": "rs-02"})]
     failure = Outcome(Verdict.FAIL, "twice", ("single mount",), str(Path(base.folder) / "none"))
-    ((number, text),) = features_of(PLAN, cases, {0: base, 1: failure}, load_topology("web-iscsi"))
+    ((number, text),) = features_of(PLAN, cases, {0: base, 1: failure}, load_topology("web-iscsi"), Path(base.folder))
     assert number == 1 and "at 7.000000000 s, just after bmc.request rs-01" in text
     assert "--until 'event 7'" in text and "Scenario: network-cut and power-off: single mount is violated" in text
-    assert list(features_of(PLAN, cases, {0: base, 1: base}, load_topology("web-iscsi"))) == []
+    assert list(features_of(PLAN, cases, {0: base, 1: base}, load_topology("web-iscsi"), Path(base.folder))) == []
 
 
 def test_coverage_reports_the_untested_points():

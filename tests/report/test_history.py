@@ -90,7 +90,7 @@ def test_a_history_of_another_version_is_refused_and_left_alone(tmp_path):
     content = path.read_bytes()
     with pytest.raises(ValueError, match="no format of a history; delete it"):
         history.load(path)
-    with pytest.raises(sqlite3.Error, match="another version"), history.opened(path):
+    with pytest.raises(sqlite3.Error, match="no format"), history.opened(path):
         pass
     assert path.read_bytes() == content
 

@@ -20,7 +20,7 @@ from fenceline.chaos.disk_limit import enforce_limit, trim
 from fenceline.chaos.generation.generator import ScheduleGenerator, as_basic_scenario
 from fenceline.chaos.outcome import Outcome, checked_outcome
 from fenceline.chaos.plan import CampaignPlan, Plan
-from fenceline.chaos.schedule import Schedule, dump_schedule, parse_schedule
+from fenceline.chaos.schedule import Schedule, dump_schedule, hidden_schedule, parse_schedule
 from fenceline.chaos.workers.answer import regenerate_page
 from fenceline.chaos.workers.fleet import Fleet
 from fenceline.chaos.workers.pool import Job, WorkerMessage, WorkerPool
@@ -186,8 +186,9 @@ class Campaign:
         begun = datetime.now(UTC).isoformat(timespec="seconds")
         episode = next((episode for episode in self.store.unfinished() if episode.number == number), None)
         if episode is None:
-            text = dump_schedule(self._schedule(number))
-            self.store.begin(number, text, begun)
+            schedule = self._schedule(number)
+            text = dump_schedule(schedule)
+            self.store.begin(number, dump_schedule(hidden_schedule(schedule, self.folder)), begun)
         else:
             text = episode.schedule
         self._discard(number)  # Left by an interrupted attempt.

@@ -21,11 +21,12 @@ from fenceline.chaos.findings.finding import Finding
 from fenceline.chaos.migrations.campaigns import CAMPAIGNS, with_version_of_outcome
 from fenceline.chaos.outcome import Outcome, outcome_from_json, outcome_to_json
 from fenceline.chaos.plan import CampaignPlan
-from fenceline.chaos.schedule import check_topology_path, dump_schedule, parse_schedule, topology_lookup
+from fenceline.chaos.schedule import check_topology_path, dump_schedule, parse_schedule, schedule_text, topology_lookup
 from fenceline.core.disk_space import reporting_full_disk
 from fenceline.core.errors import FencelineError
 from fenceline.core.paths import confined, database_file, plain_file
 from fenceline.model.documents import parse_yaml
+from fenceline.model.saved_secrets import masked, reveal
 from fenceline.model.stored_data import FORMAT_KEY
 from fenceline.report.allure_html import RESULTS
 
@@ -49,7 +50,10 @@ class CampaignFileError(FencelineError):
 
 @dataclass(frozen=True)
 class Episode:
-    """One episode. ``schedule`` is YAML text, ``begun`` an ISO time, and ``outcome`` is None until it has finished."""
+    """One episode. ``schedule`` is YAML text with its secrets, and ``begun`` an ISO time.
+
+    ``outcome`` is None until it has finished.
+    """
 
     number: int
     schedule: str
@@ -61,6 +65,11 @@ class Episode:
     def topology(self) -> str:
         """The name of the topology. It comes from the campaign's own schedule, and never from a worker."""
         return str(parse_yaml(self.schedule)["topology"])
+
+    @property
+    def shown_schedule(self) -> str:
+        """The text of ``schedule`` with ``...`` for its secrets."""
+        return schedule_text(masked(parse_yaml(self.schedule)))
 
     @property
     def findings(self) -> list[Finding]:
@@ -111,7 +120,7 @@ class CampaignStore:
                 self._db = sqlite3.connect(self.path, timeout=30, isolation_level=None)
                 self._db.execute("PRAGMA synchronous = FULL")
                 self._prepare(plan)
-        except (sqlite3.Error, OSError) as error:
+        except (sqlite3.Error, OSError, yaml.YAMLError) as error:
             raise CampaignFileError(f"{self.path}: not a usable campaign: {error}") from error
 
     def _prepare(self, plan: CampaignPlan) -> None:
@@ -122,10 +131,7 @@ class CampaignStore:
         self._db.executescript(_SCHEMA)
         self._db.execute("INSERT OR IGNORE INTO fact VALUES ('plan', ?)", (plan.key,))
         self._db.execute("INSERT OR IGNORE INTO fact VALUES ('spent', '0')")
-        first = self._db.execute("SELECT schedule, outcome FROM episode WHERE number = 0").fetchone() or ("", None)
-        facts = CAMPAIGNS.upgraded(
-            stated | {"plan": self._fact("plan")}, str(self.path), plan, first[0], lambda: self._schedule(*first)
-        )
+        facts = CAMPAIGNS.upgraded(stated | {"plan": self._fact("plan")}, str(self.path), plan, self._first_schedule)
         if facts["plan"] != plan.key:
             raise CampaignFileError(
                 f"{self.path}: this campaign was started with another plan: use that plan, or name another folder "
@@ -134,6 +140,12 @@ class CampaignStore:
         if version != CAMPAIGNS.version:
             self._db.execute("UPDATE fact SET value = ? WHERE name = 'plan'", (plan.key,))
             self._db.execute(f"PRAGMA user_version = {CAMPAIGNS.version}")
+
+    def _first_schedule(self) -> tuple[str, str]:
+        """Return the first episode's schedule as its release dumped it, and as it is dumped today, or else ""."""
+        for text, outcome in self._db.execute("SELECT schedule, outcome FROM episode WHERE number = 0").fetchall():
+            return schedule_text(reveal(parse_yaml(text), self.path.parent)), self._schedule(text, outcome)
+        return "", ""
 
     def _fact(self, name: str) -> str:
         return self._db.execute("SELECT value FROM fact WHERE name = ?", (name,)).fetchone()[0]
@@ -148,7 +160,10 @@ class CampaignStore:
         self._db.execute("UPDATE fact SET value = ? WHERE name = 'spent'", (repr(self.elapsed_s + seconds),))
 
     def begin(self, number: int, schedule: str, begun: str) -> None:
-        """Record that the episode ``number`` starts. An episode that is already recorded keeps its schedule."""
+        """Record that the episode ``number`` starts. An episode that is already recorded keeps its schedule.
+
+        ``schedule`` is the text of a ``hidden_schedule`` for the campaign's folder.
+        """
         self._db.execute("INSERT OR IGNORE INTO episode VALUES (?, ?, ?, NULL, NULL)", (number, schedule, begun))
 
     def end(self, number: int, outcome: Outcome, seconds: float) -> bool:
@@ -181,8 +196,8 @@ class CampaignStore:
         if text not in self._schedules:
             if not isinstance(raw := parse_yaml(text), dict):
                 raise ValueError("a schedule is not a mapping")
-            schedule = parse_schedule(with_version_of_outcome(raw, outcome), str(self.path), self._topology_for)
-            self._schedules[text] = dump_schedule(schedule)
+            raw = with_version_of_outcome(reveal(raw, self.path.parent), outcome)
+            self._schedules[text] = dump_schedule(parse_schedule(raw, str(self.path), self._topology_for))
         return self._schedules[text]
 
     def _outcome(self, number: int, text: str) -> Outcome:

@@ -6,11 +6,12 @@ import contextlib
 from collections.abc import Iterable, Sequence
 from pathlib import Path
 
+from fenceline.model.private_files import POINTER_FILE, private_folders_in
 from fenceline.report.own_files import delete_own_files
 
 #: The files that are kept of an episode that passed.
 SUMMARY_FILES = frozenset(
-    {"run.json", "verdict.json", "topology.yaml", "schedule.yaml", "timeline.svg", "outcome.json"}
+    {"run.json", "verdict.json", "topology.yaml", "schedule.yaml", "timeline.svg", "outcome.json", POINTER_FILE}
 )
 #: This folder is kept too, because a reused cluster goes on writing to it.
 CONSOLES = "consoles"
@@ -23,9 +24,9 @@ def trim(folder: Path) -> None:
 
 
 def size_bytes(folder: Path) -> int:
-    """Return the total size of the files below ``folder``."""
+    """Return the total size of the files below ``folder``, and of the private files of its runs."""
     total = 0
-    for path in folder.rglob("*"):
+    for path in (path for place in (folder, *private_folders_in(folder)) for path in place.rglob("*")):
         with contextlib.suppress(OSError):
             total += 0 if path.is_dir() and not path.is_symlink() else path.lstat().st_size
     return total

@@ -21,7 +21,13 @@ from fenceline.chaos.executor import ScheduleExecutor
 from fenceline.chaos.findings.incidents import findings_of
 from fenceline.chaos.history import ChaosHistory
 from fenceline.chaos.outcome import Failover, InterruptedAfterVerdict, Outcome, Reaction
-from fenceline.chaos.schedule import SCHEDULE_FILE, Schedule, check_schedule, dump_schedule, service_of, topology_of
+from fenceline.chaos.schedule import (
+    Schedule,
+    check_schedule,
+    save_schedule,
+    service_of,
+    topology_of,
+)
 from fenceline.core.disk_space import DiskFullError, is_full, reporting_full_disk, require_space
 from fenceline.core.errors import FencelineError
 from fenceline.core.interrupts import uninterrupted
@@ -185,7 +191,7 @@ class EpisodeRunner:
     def _run_here(self, schedule: Schedule, origin: str) -> Outcome:
         topology, info = self._topology_with_probes(schedule), self._info(schedule, origin)
         folder = Run.new_folder(self.base, f"{info.scenario} on {topology.name} seed {schedule.seed}")
-        (folder / SCHEDULE_FILE).write_text(dump_schedule(schedule.model_copy(update={"driver": info.driver})))
+        save_schedule(schedule.model_copy(update={"driver": info.driver}), folder)
         run, executor = Run(folder, info, self.pool.log), self._prefix_executor
         context = executor.context if executor else self._context(run)
         error: BaseException | None = None

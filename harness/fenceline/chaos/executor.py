@@ -18,11 +18,10 @@ from fenceline.chaos.generation.generator import ScheduleGenerator
 from fenceline.chaos.profile import PROFILES, load_profile
 from fenceline.chaos.schedule import (
     ACTIVE_NODE_NOW,
-    SCHEDULE_FILE,
     Action,
     Schedule,
-    dump_schedule,
     resolve_roles,
+    save_schedule,
     service_of,
 )
 from fenceline.chaos.states import StateTracker, track_states
@@ -336,7 +335,7 @@ def run_chaos(context: ScenarioContext, profile: str, seconds: float, seed: int)
     )
     # The scenario's clients are probing already, at their own rate.
     schedule = generator.generate(seed, seconds).model_copy(update={"probe_interval": None})
-    (context.run.folder / SCHEDULE_FILE).write_text(dump_schedule(schedule))
+    save_schedule(schedule, context.run.folder)
     host = local_environment(context.cluster.driver.name)
     executor = ScheduleExecutor(
         context, schedule, lambda fault: next(iter(unmet_requirements([fault], host)), None), heals_all=True

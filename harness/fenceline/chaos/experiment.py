@@ -19,6 +19,7 @@ from fenceline.chaos.campaign_store import Episode
 from fenceline.chaos.outcome import Outcome
 from fenceline.chaos.random_stream import RandomStream
 from fenceline.chaos.schedule import Schedule, check_schedule, dump_schedule, topology_of
+from fenceline.model.saved_secrets import masked
 from fenceline.model.topology import Topology
 from fenceline.model.variation import varied_changes
 from fenceline.model.verdict import Verdict
@@ -87,7 +88,7 @@ def varied(schedule: Schedule, settings: Sequence[str], project_folders: Sequenc
 
 def settings_diff(before: Topology, after: Topology) -> Iterator[str]:
     """Yield a line with "-" and one with "+" for each setting that differs."""
-    old, new = (dict(flat_settings(topology.model_dump(mode="json"))) for topology in (before, after))
+    old, new = (dict(flat_settings(masked(topology.model_dump(mode="json")))) for topology in (before, after))
     for path in (path for path in old | new if old.get(path) != new.get(path)):
         yield from (f"{sign} {path}: {values[path]}" for sign, values in (("-", old), ("+", new)) if path in values)
 

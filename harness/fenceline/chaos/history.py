@@ -21,6 +21,7 @@ from fenceline.chaos.findings.finding import Finding
 from fenceline.chaos.outcome import Outcome
 from fenceline.chaos.schedule import Schedule, ScheduleError, parse_schedule, schedule_fields
 from fenceline.model.documents import parse_json
+from fenceline.model.saved_secrets import masked
 from fenceline.model.stored_data import FormatError
 from fenceline.report import history
 from fenceline.report.stats import Duration
@@ -109,10 +110,11 @@ class ChaosHistory:
         return known
 
     def record_finding(self, known: KnownFinding) -> None:
-        """Add or replace the record of a finding."""
+        """Add or replace the record of a finding. A reproducer that has a secret is left out."""
         record = _KNOWN_FINDING.dump_python(known, mode="json", exclude_defaults=True, exclude={"reproducer"})
-        if known.reproducer:
-            record["reproducer"] = schedule_fields(known.reproducer)
+        # A reproducer must not pass for a fix only because it has lost a password.
+        if known.reproducer and masked(fields := schedule_fields(known.reproducer)) == fields:
+            record["reproducer"] = fields
         self._db.execute("INSERT OR REPLACE INTO chaos_finding VALUES (?, ?)", (known.finding.id, json.dumps(record)))
 
     def coverage_counts(self, topology: str | None = None) -> Counter[tuple[str, str, str]]:

@@ -18,6 +18,7 @@ from fenceline.judge.timeline.history import History
 from fenceline.judge.verdict import load_run
 from fenceline.model.event import Healing, Ready
 from fenceline.model.run_folder import read_run_facts, reporting_bad_events
+from fenceline.model.saved_secrets import reveal
 
 
 def schedule_of_run(folder: Path) -> Schedule:
@@ -57,19 +58,17 @@ def schedule_of_run(folder: Path) -> Schedule:
         raise ScheduleError(f"{folder}: no fault was injected in this run, so there is nothing to replay")
     # "given" has the topology's name and overrides from the scenario's Given step.
     given = facts.get("given") or {"topology": str((folder / "topology.yaml").absolute())}
-    return parse_schedule(
-        {
-            **given,
-            "service": ready.service,
-            "seed": facts.get("seed"),
-            "boot_seed": facts.get("boot_seed"),
-            "driver": facts.get("driver_used", facts.get("driver")),
-            "length": length_s,
-            "full_length": True,
-            "actions": actions,
-        },
-        str(folder),
-    )
+    fields = {
+        **given,
+        "service": ready.service,
+        "seed": facts.get("seed"),
+        "boot_seed": facts.get("boot_seed"),
+        "driver": facts.get("driver_used", facts.get("driver")),
+        "length": length_s,
+        "full_length": True,
+        "actions": actions,
+    }
+    return parse_schedule(reveal(fields, folder), str(folder))
 
 
 def _action(record: FaultRecord, ready_ns: int, end_ns: int) -> dict[str, Any]:

@@ -31,6 +31,7 @@ from pydantic import Field, ValidationError, model_validator
 from fenceline.chaos.migrations.schedules import SCHEDULES, TopologyLookup, with_version_of_run
 from fenceline.chaos.topology_key import topology_key
 from fenceline.core.errors import FaultError, FencelineError
+from fenceline.core.paths import replace_file
 from fenceline.core.project import current_project
 from fenceline.faults import FAULTS, make_fault
 from fenceline.faults.compatibility import incompatibility
@@ -45,6 +46,7 @@ from fenceline.model.load import (
     is_own_topology,
     load_with_overrides,
 )
+from fenceline.model.saved_secrets import hide, masked, reveal
 from fenceline.model.strict import SingleLine, Strict
 from fenceline.model.topology import Topology
 from fenceline.model.units import Duration, format_duration
@@ -257,6 +259,8 @@ def parse_schedule(raw: Mapping[str, Any], origin: str, topology_for: TopologyLo
         ScheduleError: With all errors at once.
         FormatError: If it has an unknown format.
     """
+    if not isinstance(raw, Mapping):
+        raise ScheduleError(f"{origin}: expected a mapping with topology and actions")
     try:
         return Schedule.model_validate(SCHEDULES.upgraded(raw, origin, topology_for))
     except ValidationError as error:
@@ -268,10 +272,11 @@ def load_schedule(path: Path | str) -> Schedule:
 
     Raises:
         ScheduleError, FormatError: If it cannot be read or is invalid.
+        MissingSecretError: If it was saved without a secret, whose original is not on this host.
     """
     path = Path(path)
-    raw = with_version_of_run(read_mapping(path, ScheduleError, "topology and actions"), path)
-    return parse_schedule(raw, str(path), topology_lookup(path))
+    raw = reveal(read_mapping(path, ScheduleError, "topology and actions"), path.parent)
+    return parse_schedule(with_version_of_run(raw, path), str(path), topology_lookup(path))
 
 
 def schedule_fields(schedule: Schedule) -> dict[str, Any]:
@@ -279,9 +284,33 @@ def schedule_fields(schedule: Schedule) -> dict[str, Any]:
     return SCHEDULES.stamped(schedule.model_dump(mode="json", by_alias=True, exclude_defaults=True))
 
 
+def masked_schedule(schedule: Schedule) -> Schedule:
+    """Return ``schedule`` with ``...`` for its secrets, to be shown."""
+    return parse_schedule(masked(schedule_fields(schedule)), "the schedule")
+
+
+def hidden_schedule(schedule: Schedule, folder: Path) -> Schedule:
+    """Return ``schedule`` with marks for its secrets, to be saved in the run or campaign ``folder``.
+
+    Raises:
+        OSError: If the secrets cannot be saved in its private folder.
+    """
+    return parse_schedule(hide(schedule_fields(schedule), folder), "the schedule")
+
+
+def save_schedule(schedule: Schedule, folder: Path) -> None:
+    """Write ``schedule`` into ``folder``, without its secrets, for ``load_schedule``. Raise OSError if that fails."""
+    replace_file(folder / SCHEDULE_FILE, dump_schedule(hidden_schedule(schedule, folder)))
+
+
 def dump_schedule(schedule: Schedule) -> str:
-    """Return ``schedule`` as YAML for ``load_schedule``. Equal schedules give the same text."""
-    fields = schedule_fields(schedule)
+    """Return ``schedule`` as YAML, with its secrets. Equal schedules give the same text."""
+    return schedule_text(schedule_fields(schedule))
+
+
+def schedule_text(raw: Mapping[str, Any]) -> str:
+    """Return the unvalidated schedule ``raw`` as YAML, with one line for each action."""
+    fields = dict(raw)
     actions = fields.pop("actions", [])
     lines = [yaml.safe_dump(fields, sort_keys=False, allow_unicode=True, width=10_000)]
     lines += ["actions:\n"] if actions else ["actions: []\n"]

@@ -18,7 +18,7 @@ from fenceline.chaos.anchoring import moments_before
 from fenceline.chaos.campaign import Campaign
 from fenceline.chaos.feature_writer import FailingSchedule, feature_text
 from fenceline.chaos.outcome import Outcome
-from fenceline.chaos.schedule import Action, Schedule, check_schedule, dump_schedule
+from fenceline.chaos.schedule import Action, Schedule, check_schedule, dump_schedule, hidden_schedule
 from fenceline.core.errors import FencelineError
 from fenceline.judge.verdict import load_run
 from fenceline.model.event import Event
@@ -211,9 +211,13 @@ def cases_of(plan: SweepPlan, outcome: Outcome, topology: Topology) -> tuple[lis
 
 
 def features_of(
-    plan: SweepPlan, cases: Sequence[tuple[Point, dict[str, Any]]], outcomes: dict[int, Outcome], topology: Topology
+    plan: SweepPlan,
+    cases: Sequence[tuple[Point, dict[str, Any]]],
+    outcomes: dict[int, Outcome],
+    topology: Topology,
+    folder: Path,
 ) -> Iterator[tuple[int, str]]:
-    """Yield (episode number, feature text) for each failed episode.
+    """Yield (episode number, feature text) for each failed episode, to be saved in the sweep's ``folder``.
 
     If a moment shortly precedes the second fault, the fault is timed from that moment, to the millisecond.
     """
@@ -225,7 +229,8 @@ def features_of(
         anchor = next(iter(moments_before(outcome, len(plan.base.actions), plan.base.service)), None)
         if anchor is not None:
             action = action.model_copy(update={"at": None, "after": anchor[0], "delay": round(anchor[1], 3)})
-        schedule = plan.base.with_actions([*plan.base.actions, action])
+        schedule = hidden_schedule(plan.base.with_actions([*plan.base.actions, action]), folder)
+        parameters = schedule.actions[-1].parameters
         notes = [
             f"found by fenceline chaos sweep: {plan.second_fault} {_assignments_text(parameters)} at "
             f"{point.at_s:.9f} s, "

@@ -8,6 +8,10 @@ from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any, Literal
 
+from fenceline.model.saved_secrets import hidden_fields
+
+#: Stands for a line from which a secret was taken out. It is not known whether such a line has changed.
+HIDDEN = "(secret)"
 _MAX_VALUE_LENGTH = 60
 _SECRET = re.compile(r"pass|secret|key|auth|community", re.IGNORECASE)
 #: The lines that are recorded as they are: a single word, or a setting in a file that ends with a number or a switch.
@@ -47,6 +51,8 @@ def flat_settings(value: Any, path: str = "") -> Iterator[tuple[str, str]]:
 
 def _masked(path: str, line: str, harmless: re.Pattern[str]) -> str:
     """Replace a line that may hold a secret with a short checksum. Job summaries have more readers than run folders."""
+    if "..." in line or ("~" in line and hidden_fields(line)):
+        return HIDDEN
     is_budget = path.endswith(".failover_budget")  # the service may be called "auth"
     if harmless.fullmatch(line) and (is_budget or not _SECRET.search(f"{path} {line}")):
         return line
@@ -67,8 +73,13 @@ def topology_changes(old: Mapping[str, str], new: Mapping[str, str]) -> list[Cha
     return [
         Change("topology", name, _shown(before, after), _shown(after, before))
         for name, before, after in values
-        if before != after
+        if before != after and _differ(before, after)
     ]
+
+
+def _differ(before: str, after: str) -> bool:
+    old, new = before.splitlines(), after.splitlines()
+    return len(old) != len(new) or any(pair[0] != pair[1] and HIDDEN not in pair for pair in zip(old, new, strict=True))
 
 
 def _shown(value: str, other: str) -> str:

@@ -23,6 +23,7 @@ from typing import Any, NamedTuple
 import yaml
 
 from fenceline.core.lock import is_in_use
+from fenceline.core.masking import mask
 from fenceline.core.paths import database_file
 from fenceline.model.documents import parse_json, parse_yaml
 from fenceline.model.run_folder import (
@@ -33,6 +34,7 @@ from fenceline.model.run_folder import (
     read_run_file,
     without_repetition,
 )
+from fenceline.model.saved_secrets import masked
 from fenceline.model.units import parse_duration
 from fenceline.model.verdict import Verdict, time_scale_text
 from fenceline.report.changes import flat_settings
@@ -266,6 +268,8 @@ def _migrate(db: sqlite3.Connection) -> None:
         except (ValueError, TypeError, AttributeError) as error:
             raise sqlite3.DataError(f"a run's record is damaged: {error}") from error
         db.execute(f"PRAGMA user_version = {_VERSION}")
+    with suppress(sqlite3.OperationalError):  # another process is reading
+        db.execute("VACUUM")
 
 
 def topology_series_key(content: bytes) -> str:
@@ -318,7 +322,7 @@ def record_run(db: sqlite3.Connection, folder: Path | str, build: Mapping[str, s
             json.dumps(info.get("versions") or {}, sort_keys=True),
             info.get("seed"),
             str(Verdict(verdict["verdict"])),
-            str(verdict["reason"]),
+            mask(str(verdict["reason"])),
             downtime_s,
             plus_minus,
             _seconds(verdict["figures"]["seconds"]),
@@ -387,7 +391,7 @@ def _checked_verdict(folder: Path, saved_hash: str | None) -> Any:
 def _settings(topology: bytes) -> Mapping[str, str]:
     """Return the settings in the content of a run's topology.yaml, or none if it is damaged."""
     with suppress(yaml.YAMLError, ValueError, RecursionError):
-        return dict(flat_settings(parse_yaml(topology.decode())))
+        return dict(flat_settings(masked(parse_yaml(topology.decode()))))
     return {}
 
 

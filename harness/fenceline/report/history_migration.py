@@ -10,9 +10,14 @@ import json
 import re
 import sqlite3
 from collections.abc import Callable, Container, Mapping, Sequence
+from contextlib import suppress
 
+from fenceline.core.masking import KnownSecrets, mask
+from fenceline.model.documents import parse_json
 from fenceline.model.fault_migration import MERGED_FAULTS
+from fenceline.model.saved_secrets import masked, masked_setting
 from fenceline.model.topology_migration import HAPROXY_AGENT_OF_2_0
+from fenceline.report.changes import HIDDEN
 
 _FIRST_ERA = "Fenceline 1.0"
 #: By the name of each earlier era: why its figures are not comparable with today's.
@@ -65,16 +70,40 @@ def titles_of(rows: Sequence[sqlite3.Row]) -> list[str]:
 
 
 def _from_1(db: sqlite3.Connection) -> None:
+    """Format 1 has no eras, and may have secrets."""
     for key, text in db.execute("SELECT topology_key, settings FROM settings").fetchall():
-        settings = {name: str(value) for name, value in json.loads(text).items()}
+        settings = {path: _without_secret(path, str(value)) for path, value in json.loads(text).items()}
         if era := era_of(settings):
             db.execute("INSERT OR IGNORE INTO era VALUES (?, ?)", (key, era))
-        db.execute(
-            "UPDATE settings SET settings = ? WHERE topology_key = ?", (json.dumps(upgraded_settings(settings)), key)
-        )
+        converted = json.dumps(upgraded_settings(settings))
+        db.execute("UPDATE settings SET settings = ? WHERE topology_key = ?", (converted, key))
+    without_secrets = KnownSecrets().remove_from_title
+    for run, *texts in db.execute("SELECT id, scenario, origin, reason FROM run").fetchall():
+        shown = [without_secrets(texts[0]), without_secrets(texts[1]), mask(texts[2])]
+        if shown != texts:
+            db.execute("UPDATE run SET scenario = ?, origin = ?, reason = ? WHERE id = ?", (*shown, run))
     tables = {name for (name,) in db.execute("SELECT name FROM sqlite_master WHERE type = 'table'")}
     if "chaos_injection" in tables:
         _rename_faults(db)
+    if "chaos_finding" in tables:
+        _mask_findings(db)
+
+
+def _without_secret(path: str, value: str) -> str:
+    setting = f"{path}={value}"
+    return value if masked_setting(setting) == setting else HIDDEN
+
+
+def _mask_findings(db: sqlite3.Connection) -> None:
+    """Leave out a reproducer that has a secret, as ``record_finding`` does. Its campaign still has it."""
+    for key, text in db.execute("SELECT id, record FROM chaos_finding").fetchall():
+        with suppress(ValueError, TypeError, AttributeError, KeyError):  # readers skip a damaged record
+            record = parse_json(text)
+            finding = record["finding"]
+            finding["explanation"] = [mask(sentence) for sentence in finding.get("explanation", ())]
+            if masked(record.get("reproducer")) != record.get("reproducer"):
+                del record["reproducer"]
+            db.execute("UPDATE chaos_finding SET record = ? WHERE id = ?", (json.dumps(record), key))
 
 
 def _rename_faults(db: sqlite3.Connection) -> None:

@@ -21,7 +21,7 @@ from fenceline.chaos.generation.generator import BASIC, ScheduleGenerator, as_ba
 from fenceline.chaos.history import KnownFinding
 from fenceline.chaos.outcome import Outcome
 from fenceline.chaos.profile import load_profile
-from fenceline.chaos.schedule import Schedule, parse_schedule, topology_of
+from fenceline.chaos.schedule import Schedule, masked_schedule, parse_schedule, topology_of
 from fenceline.chaos.shrink import NotReproducedError, Shrinker
 from fenceline.core.errors import FencelineError
 from fenceline.machines.drivers import is_repeatable
@@ -352,7 +352,8 @@ class Triage:
             return ""
         rate = Rate(1, 1) + (case.rate or Rate(0, 0))
         invariant = case.finding.violations[0].invariant
-        return feature_text(FailingSchedule(case.schedule, invariant, f"{rate.failures} of {rate.runs}"), topology)
+        failure = FailingSchedule(masked_schedule(case.schedule), invariant, f"{rate.failures} of {rate.runs}")
+        return feature_text(failure, topology)
 
 
 def confirm(cases: Iterable[Case], driver: str, seeds: int, trials: Trials) -> None:

@@ -81,10 +81,12 @@ class _SweepPlan(Protocol):
     def key_with(self, base: str) -> str: ...
 
 
-def _facts_from_2(facts: Document, plan: object, first_schedule: str, converted: Callable[[], str]) -> Document:
+def _facts_from_2(facts: Document, plan: object, first_schedule: Callable[[], tuple[str, str]]) -> Document:
     """The key of a sweep's plan covers the text of its first schedule, which now has another format."""
-    if isinstance(plan, _SweepPlan) and facts["plan"] == plan.key_with(first_schedule):
-        facts["plan"] = plan.key_with(converted())
+    if isinstance(plan, _SweepPlan):
+        then, now = first_schedule()
+        if facts["plan"] == plan.key_with(then):
+            facts["plan"] = plan.key_with(now)
     return facts
 
 

@@ -7,6 +7,7 @@ from collections.abc import Iterator
 
 from fenceline.chaos.experiment import settings_diff
 from fenceline.chaos.tuning.search import TOO_SLOW, Row, Tuning
+from fenceline.model.saved_secrets import masked_setting
 from fenceline.report.drawing import palette
 from fenceline.report.drawing.svg import Canvas, fit
 
@@ -23,7 +24,7 @@ def _name(row: Row) -> str:
 
 
 def _short(setting: str) -> str:
-    path, _, value = setting.partition("=")
+    path, _, value = masked_setting(setting).partition("=")
     return f"{path.rpartition('.')[2]}={value}"
 
 
@@ -112,7 +113,7 @@ def plot_svg(tuning: Tuning, proposal: Row | None) -> str:
         left, top = x(row.pause_s or 0.0), y(row.times_s[-1])
         colour = palette.FLAG if row.failure_problem or row.noise_problem else palette.GOOD_REPLY
         canvas.line(left, y(row.times_s[0]), left, y(row.bound_s), colour)
-        canvas.rect(left - 4, top - 4, 8.0, 8.0, colour, tip=" ".join(row.settings))
+        canvas.rect(left - 4, top - 4, 8.0, 8.0, colour, tip=" ".join(map(masked_setting, row.settings)))
         is_left = left > (_LEFT + _RIGHT) / 2
         label = fit(_name(row), left - _LEFT - 10 if is_left else _RIGHT - left - 10, 11)
         canvas.text(

@@ -27,7 +27,7 @@ from fenceline.core.disk_space import DiskFullError, reporting_full_disk
 from fenceline.core.distribution import DISTRIBUTION
 from fenceline.core.errors import FencelineError, HostError
 from fenceline.core.lock import mark_in_use
-from fenceline.core.paths import replace_file, write_output
+from fenceline.core.paths import write_output
 from fenceline.core.places import documentation
 from fenceline.core.project import Project, current_project
 from fenceline.core.repetition import RUNS_PER_BOOT
@@ -253,7 +253,7 @@ def load_schedule_or_run(name: str) -> Schedule:
         TopologyError: If its topology is missing, or lies outside the folders that the user named.
     """
     from fenceline.chaos.run_to_schedule import schedule_of_run
-    from fenceline.chaos.schedule import SCHEDULE_FILE, check_topology_path, load_schedule
+    from fenceline.chaos.schedule import SCHEDULE_FILE, check_topology_path, load_schedule, masked_schedule
     from fenceline.model.run_folder import check_hashes, run_file
 
     project = current_project()
@@ -271,7 +271,7 @@ def load_schedule_or_run(name: str) -> Schedule:
     if is_saved:
         return schedule
     log_progress("the scenario's faults as a schedule (its other steps are left out):")
-    for action in schedule.actions:
+    for action in masked_schedule(schedule).actions:
         log_progress(f"  {action}")
     return schedule
 
@@ -336,7 +336,7 @@ def shrink(args: argparse.Namespace) -> int:
 
     from fenceline.chaos.anchoring import moments_before
     from fenceline.chaos.feature_writer import FailingSchedule, feature_text
-    from fenceline.chaos.schedule import SCHEDULE_FILE, dump_schedule, topology_of
+    from fenceline.chaos.schedule import SCHEDULE_FILE, hidden_schedule, save_schedule, topology_of
     from fenceline.chaos.shrink import Shrinker
     from fenceline.machines.drivers import is_repeatable
     from fenceline.report.history import NAME
@@ -366,9 +366,10 @@ def shrink(args: argparse.Namespace) -> int:
         f"shrunk from {args.schedule}: {len(schedule.actions)} actions to {len(result.schedule.actions)} in "
         f"{result.runs} runs" + (", until the time limit" if result.timed_out else "")
     ]
-    text = feature_text(FailingSchedule(result.schedule, invariant, str(result.after)), topology, notes)
     try:
-        replace_file(folder / SCHEDULE_FILE, dump_schedule(result.schedule))
+        saved = hidden_schedule(result.schedule, folder)
+        text = feature_text(FailingSchedule(saved, invariant, str(result.after)), topology, notes)
+        save_schedule(saved, folder)
         feature.parent.mkdir(parents=True, exist_ok=True)
         write_output(feature, text)
     except OSError as error:
@@ -377,7 +378,7 @@ def shrink(args: argparse.Namespace) -> int:
         f"{invariant} is violated in {result.before} runs with {len(schedule.actions)} actions, and in "
         f"{result.after} with {len(result.schedule.actions)}:"
     )
-    print("\n".join(f"  {action}" for action in result.schedule.actions))
+    print("\n".join(f"  {action}" for action in saved.actions))
     if result.last_failure is not None:
         print(f"last run folder: {result.last_failure.folder}")
     print(folder / SCHEDULE_FILE)

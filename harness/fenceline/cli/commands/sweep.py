@@ -165,7 +165,7 @@ def _report(
     from fenceline.chaos.sweep import coverage, features_of
     from fenceline.model.verdict import Verdict
 
-    for number, text in features_of(plan, cases, outcomes, topology):
+    for number, text in features_of(plan, cases, outcomes, topology, folder):
         path = replace_file(folder / f"found-{number:05d}.feature", text)
         point = cases[number - 1][0]
         print(
