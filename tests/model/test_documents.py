@@ -2,7 +2,7 @@
 
 import pytest
 
-from fenceline.model.documents import parse_yaml, read_mapping
+from fenceline.model.documents import parse_foreign_yaml, parse_yaml, read_mapping
 
 
 def test_a_repeated_key_is_refused_with_both_lines(tmp_path):
@@ -16,4 +16,4 @@ def test_a_merged_key_may_be_overridden():
 
 
 def test_another_program_may_take_the_last_value():
-    assert parse_yaml("ttl: 1\nttl: 2", may_repeat_keys=True) == {"ttl": 2}
+    assert parse_foreign_yaml("ttl: 1\nttl: 030") == {"ttl": 24}

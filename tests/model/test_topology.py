@@ -1012,7 +1012,7 @@ def test_an_unreadable_file(tmp_path, monkeypatch):
     def refuse(self, *_):
         raise PermissionError(13, "Permission denied")
 
-    monkeypatch.setattr(load.Path, "read_text", refuse)
+    monkeypatch.setattr(load.Path, "read_bytes", refuse)
     with pytest.raises(TopologyError, match=r"mine.yaml: Permission denied"):
         load_topology("mine", [tmp_path])
 

@@ -19,6 +19,7 @@ from fenceline.core.registry import Registry
 from fenceline.core.spelling import similar_words
 from fenceline.model.documents import read_mapping
 from fenceline.model.login import Login
+from fenceline.model.named_files import named_files
 from fenceline.model.project_files import FileContent, with_sources
 from fenceline.model.strict import AbsoluteGuestPath, GuestPath, Mountpoint, Name, SingleLine, Strict
 from fenceline.model.units import Duration, Size
@@ -310,5 +311,5 @@ def declare_folder(folder: Path) -> None:
         FencelineError: See ``declare``.
     """
     DAEMONS.load()
-    for path in sorted(folder.glob("*.yaml")):
+    for path in named_files(folder).values():
         declare(path)

@@ -15,32 +15,43 @@ from typing import Any, cast
 import yaml
 from pydantic import ValidationError
 
-_BOOLEAN = "tag:yaml.org,2002:bool"
+from fenceline.core.text import NotTextError, as_seen, decode
+
 #: Limits of a document from input. The number of values and the size also count what aliases repeat.
 MAX_DOCUMENT_BYTES, MAX_VALUES, MAX_DEPTH = 16 * 2**20, 200_000, 64
 
 
-def _with_strict_booleans(loader: type[yaml.SafeLoader]) -> type[yaml.SafeLoader]:
-    """Return a subclass of ``loader`` that takes only true and false as booleans.
+#: A plain scalar gets a type only if nothing is lost by that: {type: (its spellings, their first characters)}.
+#: YAML 1.1 would also read `off` as false, 030 as 24, 1.10 as 1.1 and 52:54:00:12:34:56 as a number. These stay text,
+#: which a field that needs a number or a boolean then parses. The spellings include all that PyYAML writes.
+_TYPES = {
+    "bool": ("true|True|TRUE|false|False|FALSE", "tTfF"),
+    "int": ("0|-?[1-9][0-9]*", "-0123456789"),
+    "float": (r"-?(?:0|[1-9][0-9]*)\.(?:0|[0-9]*[1-9])(?:e[-+][0-9]+)?|-?\.inf|\.nan", "-.0123456789"),
+    "null": ("~|null|Null|NULL|", ["~", "n", "N", ""]),
+    "merge": ("<<", "<"),
+}
+#: A top-level key with this prefix only holds anchors, as in a Compose file.
+EXTENSION_PREFIX = "x-"
 
-    ``action: off`` and ``pcmk_reboot_action: off`` then stay strings. pydantic still accepts yes, no, on and off in
-    boolean fields.
-    """
+
+def _loader(base: type[yaml.SafeLoader], has_own_numbers: bool = True) -> type[yaml.SafeLoader]:
+    """Return a subclass of ``base`` with ``_TYPES``. Without ``has_own_numbers`` it has YAML 1.1's numbers too."""
     resolvers = {
-        first: [resolver for resolver in candidates if resolver[0] != _BOOLEAN]
-        for first, candidates in loader.yaml_implicit_resolvers.items()
+        first: [(tag, pattern) for tag, pattern in candidates if tag.endswith((":int", ":float"))]
+        for first, candidates in base.yaml_implicit_resolvers.items()
+        if not has_own_numbers
     }
-    subclass: type[yaml.SafeLoader] = type(loader.__name__, (loader,), {"yaml_implicit_resolvers": resolvers})
+    subclass: type[yaml.SafeLoader] = type(base.__name__, (base,), {"yaml_implicit_resolvers": resolvers})
     add_resolver: Callable[..., None] = subclass.add_implicit_resolver  # the stubs leave it untyped
-    add_resolver(_BOOLEAN, re.compile("(?:true|True|TRUE|false|False|FALSE)$"), list("tTfF"))
+    for name, (spellings, first_characters) in _TYPES.items():
+        add_resolver(f"tag:yaml.org,2002:{name}", re.compile(rf"(?:{spellings})\Z"), list(first_characters))
     return subclass
 
 
 #: libyaml's loader, if PyYAML has it, is eight times as fast. The Python loader gives better error messages.
-_LOADER, _VERBOSE_LOADER = (
-    _with_strict_booleans(getattr(yaml, "CSafeLoader", yaml.SafeLoader)),
-    _with_strict_booleans(yaml.SafeLoader),
-)
+_LOADER, _VERBOSE_LOADER = _loader(getattr(yaml, "CSafeLoader", yaml.SafeLoader)), _loader(yaml.SafeLoader)
+_FOREIGN_LOADER = _loader(yaml.SafeLoader, has_own_numbers=False)
 
 
 @dataclass
@@ -105,7 +116,7 @@ def _check_keys(node: yaml.Node) -> None:
             _check_keys(value)
 
 
-def _load(text: str, loader_type: type[yaml.SafeLoader], may_repeat_keys: bool) -> Any:
+def _load(text: str, loader_type: type[yaml.SafeLoader], may_repeat_keys: bool = False) -> Any:
     try:
         _check_extent(text, loader_type)
         loader = loader_type(text)
@@ -116,24 +127,27 @@ def _load(text: str, loader_type: type[yaml.SafeLoader], may_repeat_keys: bool) 
         construct: Callable[[yaml.Node], Any] = loader.construct_document  # the stubs leave it untyped
         return construct(root)
     except (ValueError, LookupError, AttributeError, OverflowError) as error:
-        # PyYAML raises these for values such as the date 2026-13-01, or `!!int x`.
+        # PyYAML raises these for values such as `!!int x`.
         raise yaml.MarkedYAMLError(problem=f"a value does not fit its type ({error}): put it in quotes") from error
 
 
-def parse_yaml(text: str, *, may_repeat_keys: bool = False) -> Any:
+def parse_yaml(text: str) -> Any:
     """Return the value of the YAML document ``text``.
-
-    ``may_repeat_keys`` is for the files of other programs, which take the last value of a repeated key.
 
     Raises:
         yaml.YAMLError: If it is not YAML, or exceeds ``MAX_DEPTH``, ``MAX_VALUES`` or ``MAX_DOCUMENT_BYTES``.
     """
     try:
-        return _load(text, _LOADER, may_repeat_keys)
+        return _load(text, _LOADER)
     except _LimitError:
         raise
     except yaml.YAMLError:
-        return _load(text, _VERBOSE_LOADER, may_repeat_keys)
+        return _load(text, _VERBOSE_LOADER)
+
+
+def parse_foreign_yaml(text: str) -> Any:
+    """Like ``parse_yaml``, but as a program with PyYAML reads its file: 030 is 24, and a key may be repeated."""
+    return _load(text, _FOREIGN_LOADER, may_repeat_keys=True)
 
 
 def parse_json(text: str | bytes) -> Any:
@@ -172,6 +186,21 @@ def regular_file(path: Path, max_bytes: int = MAX_DOCUMENT_BYTES) -> Path:
     return path
 
 
+def read_text(path: Path) -> str:
+    """Return the text of a file that the user wrote, with Unix line ends.
+
+    Raises:
+        OSError: See ``regular_file``.
+        NotTextError: See ``decode``.
+    """
+    return re.sub("\r\n?", "\n", decode(regular_file(path).read_bytes(), str(path)))
+
+
+def without_extensions(mapping: Mapping[str, Any]) -> dict[str, Any]:
+    """Return the top-level ``mapping`` of a document without the keys that only hold anchors."""
+    return {key: value for key, value in mapping.items() if not str(key).startswith(EXTENSION_PREFIX)}
+
+
 def read_mapping(path: Path, error: type[Exception], expected_keys: str) -> dict[str, Any]:
     """Return the mapping in the YAML file ``path``. ``expected_keys`` describes its content in the error message.
 
@@ -179,18 +208,18 @@ def read_mapping(path: Path, error: type[Exception], expected_keys: str) -> dict
         error: If the file cannot be read, is not YAML, or holds no mapping. The message has file, line and column.
     """
     try:
-        raw = parse_yaml(regular_file(path).read_text())
+        raw = parse_yaml(as_seen(read_text(path)))
     except yaml.YAMLError as problem:
         mark = getattr(problem, "problem_mark", None)
         location = f":{mark.line + 1}:{mark.column + 1}" if mark else ""
         raise error(f"{path}{location}: not YAML: {getattr(problem, 'problem', problem)}") from problem
-    except UnicodeDecodeError as problem:
-        raise error(f"{path}: not a text: {problem.reason}") from problem
+    except NotTextError as problem:
+        raise error(str(problem)) from problem
     except OSError as problem:
         raise error(f"{path}: {problem.strerror}") from problem
     if not isinstance(raw, dict):
         raise error(f"{path}: expected a mapping with {expected_keys}")
-    return raw
+    return without_extensions(raw)
 
 
 #: Plain words for pydantic's error types. They are formatted with the error's context.
@@ -224,8 +253,8 @@ def plain_message(item: Mapping[str, Any]) -> str:
 
 def yaml_tree(file: Path | None) -> yaml.Node | None:
     """Return the nodes of a YAML ``file`` that has been read before, with their lines, or None if that fails."""
-    with suppress(OSError, ValueError, yaml.YAMLError):
-        return yaml.compose(file.read_text(), yaml.SafeLoader) if file else None
+    with suppress(OSError, ValueError, NotTextError, yaml.YAMLError):
+        return yaml.compose(as_seen(read_text(file)), yaml.SafeLoader) if file else None
     return None
 
 

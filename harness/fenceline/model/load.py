@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import json
 import os
+import re
 from collections.abc import Iterable, Sequence
 from pathlib import Path
 from typing import Any
@@ -15,9 +16,10 @@ from fenceline.core.errors import FencelineError
 from fenceline.core.paths import UnusablePathError, real_path
 from fenceline.core.places import shipped
 from fenceline.core.spelling import similar_words
+from fenceline.core.text import text_for_search
 from fenceline.core.trust import ALLOW_EXECUTABLE, ALLOW_PATH, NAMED_TOPOLOGIES
 from fenceline.model.declared_daemons import declare_folder
-from fenceline.model.documents import read_mapping
+from fenceline.model.documents import read_mapping, without_extensions
 from fenceline.model.event import Event
 from fenceline.model.guest import resolve_guest_paths
 from fenceline.model.host_access import (
@@ -29,6 +31,7 @@ from fenceline.model.host_access import (
     project_files,
     provisioning_rights,
 )
+from fenceline.model.named_files import is_yaml, named_files, near_misses
 from fenceline.model.probes import unprobed_services
 from fenceline.model.project_files import with_all_sources
 from fenceline.model.provision_cache import (
@@ -52,17 +55,28 @@ class TopologyError(Exception):
 
 
 def find_topology(name: str, project_folders: Sequence[Path] = ()) -> Path:
-    """Return the file of the topology ``name``, which is a path or a file name without ``.yaml``.
+    """Return the file of the topology ``name``, which is a path or a file name without ``.yaml`` or ``.yml``.
 
     A name is looked up in ``project_folders`` first, then among the shipped topologies.
 
     Raises:
-        TopologyError: If there is no such file. The message lists the available topologies by folder.
+        TopologyError: If there is no such file. The message lists the available topologies by folder. Also if a file
+            of the project was evidently meant, but has the wrong name or place.
     """
-    folders = list(dict.fromkeys((*project_folders, TOPOLOGY_DIR)))
-    for path in (Path(name), *(folder / f"{name}.yaml" for folder in folders)):
-        if path.suffix in (".yaml", ".yml") and os.path.isfile(path):
+    if is_yaml(Path(name)) and os.path.isfile(name):
+        return Path(name)
+    for folder in project_folders:
+        place = folder / name  # the name may begin with a subfolder
+        if path := named_files(place.parent, TopologyError).get(place.name):
             return path
+    for path in filter(_is_own_topology_text, near_misses(name, project_folders)):
+        raise TopologyError(
+            f"{path} would be ignored: to use it as the topology {name!r}, rename it to "
+            f"{project_folders[0] / name}.yaml. Otherwise give it a different name"
+        )
+    if path := named_files(TOPOLOGY_DIR).get(name):
+        return path
+    folders = list(dict.fromkeys((*project_folders, TOPOLOGY_DIR)))
     if os.path.isfile(name):
         raise TopologyError(f"{name}: the name of a topology file must end in .yaml or .yml")
     if nearest := similar_words(name, [path.stem for folder in folders for path in _files(folder)], 0.8):
@@ -73,6 +87,13 @@ def find_topology(name: str, project_folders: Sequence[Path] = ()) -> Path:
         for folder in folders
     ]
     raise TopologyError(f"no topology {name!r}: neither a file nor {', nor '.join(known)}")
+
+
+def _is_own_topology_text(path: Path) -> bool:
+    """Return whether the file ``path`` looks like a topology, and not like a playbook or a schedule of that name."""
+    if real_path(path.parent) == real_path(TOPOLOGY_DIR):
+        return False
+    return bool(re.search(r"""(?m)^[ {]*"nodes"\s*:|^nodes\s*:""", text_for_search(path)))
 
 
 def stable_name(name: str, project_folders: Sequence[Path] = ()) -> str:
@@ -100,7 +121,7 @@ def name_for_schedules(name: str, project_folders: Sequence[Path] = ()) -> str:
 
 
 def _files(folder: Path) -> list[Path]:
-    return sorted((path for path in folder.glob("*.yaml") if path.is_file()), key=lambda path: path.stem)
+    return list(named_files(folder, TopologyError).values())
 
 
 def known_topologies(project_folders: Sequence[Path] = ()) -> list[Path]:
@@ -159,7 +180,7 @@ def _declare_daemons(path: Path, folders: Sequence[Path]) -> None:
     is_allowed = is_inside(daemons.parent, folders) or is_inside(daemons, ALLOW_PATH.paths)
     if path.parent == TOPOLOGY_DIR or not is_allowed:
         return
-    check_paths([("daemons", str(file)) for file in daemons.glob("*.yaml")], folders, str(path))
+    check_paths([("daemons", str(file)) for file in _files(daemons)], folders, str(path))
     try:
         declare_folder(daemons)
     except FencelineError as error:
@@ -320,7 +341,7 @@ def load_with_overrides(
     path = find_topology(name, project_folders)
     folders = named_folders(None if path.parent == TOPOLOGY_DIR else path.parent, project_folders)
     _declare_daemons(path, folders)
-    raw = merged(read_topology_file(path), _resolve_paths(changes or {}, Path.cwd()))
+    raw = merged(read_topology_file(path), _resolve_paths(without_extensions(changes or {}), Path.cwd()))
     guest = raw.get("guest") or {}
     if release and isinstance(guest, dict) and not {"release", "image"} & set(guest) and not raw.get("upgrade"):
         raw["guest"] = {**guest, "release": release}

@@ -51,4 +51,4 @@ Mountpoint = Annotated[str, Field(pattern=r"^/[A-Za-z0-9/_.-]+$"), AfterValidato
 class Strict(BaseModel):
     """A frozen model that forbids unknown fields."""
 
-    model_config = ConfigDict(frozen=True, extra="forbid")
+    model_config = ConfigDict(frozen=True, extra="forbid", coerce_numbers_to_str=True)

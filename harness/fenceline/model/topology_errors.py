@@ -18,7 +18,7 @@ import yaml
 from pydantic import ValidationError
 
 from fenceline.core.spelling import similar_words
-from fenceline.model.documents import line_of, plain_message, yaml_tree
+from fenceline.model.documents import EXTENSION_PREFIX, line_of, plain_message, yaml_tree
 from fenceline.model.pacemaker_options import field_for_option
 from fenceline.model.schema_fields import closest_fields, sibling_fields
 from fenceline.model.stack import STACKS
@@ -70,7 +70,7 @@ class Problem:
 @functools.cache
 def topology_schema() -> dict[str, Any]:
     """The JSON Schema of a topology file, for editors. It is cached, as the message of every unknown field uses it."""
-    return Topology.model_json_schema(mode="validation")
+    return Topology.model_json_schema(mode="validation") | {"patternProperties": {f"^{EXTENSION_PREFIX}": {}}}
 
 
 def topology_errors_text(raw: dict[str, Any], origin: str, file: Path | None, overrides: object = None) -> str:

@@ -8,7 +8,7 @@ from typing import Annotated
 
 from pydantic import BeforeValidator, PlainSerializer
 
-_DURATION = re.compile(r"^\s*(\d+(?:\.\d+)?)\s*(ms|s|min|h)?\s*$")
+_DURATION = re.compile(r"^\s*\+?(\d+(?:\.\d*)?|\.\d+)\s*(ms|s|min|h)?\s*$")
 _SECONDS = {"s": 1.0, "min": 60.0, "h": 3600.0, None: 1.0}
 _SIZE = re.compile(r"^\s*(\d+)\s*([KMG])(?:iB|B)?\s*$", re.IGNORECASE)
 _BYTES = {"K": 2**10, "M": 2**20, "G": 2**30}

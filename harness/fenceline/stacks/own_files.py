@@ -13,11 +13,10 @@ from __future__ import annotations
 import re
 from pathlib import Path
 
-from fenceline.core.errors import FencelineError
 from fenceline.core.paths import confined
 from fenceline.guest.seed import SeedDisk
 from fenceline.model.addressing import bmc_address, management_address, pdu_address
-from fenceline.model.documents import regular_file
+from fenceline.model.documents import read_text
 from fenceline.model.fencing import BMC_USER
 from fenceline.model.topology import Topology
 
@@ -41,10 +40,7 @@ def read_file(topology: Topology, name: str, bmc_password: str) -> str | None:
     path = confined(_folder(topology), name)
     if not path.is_file():
         return None
-    try:
-        return _fill_placeholders(topology, regular_file(path).read_text(encoding="utf-8"), bmc_password)
-    except UnicodeDecodeError as error:
-        raise FencelineError(f"{path} is not UTF-8 text: convert it, or remove it from stack.config") from error
+    return _fill_placeholders(topology, read_text(path), bmc_password)
 
 
 def seed_files(topology: Topology, node: str, seed: SeedDisk, bmc_password: str) -> None:

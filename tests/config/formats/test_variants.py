@@ -200,11 +200,11 @@ def test_rhcs_fencing_action(devices, action):
         ("corosync.conf.ERB", b"", "is a template"),
         ("ha.cf", b"keepalive {{ keepalive }}\n", r"ha\.cf:1: \{\{ keepalive \}\}: it is a template"),
         ("ha.cf", b"# {{ comment }}\nkeepalive 1\n{% if x %}\n", r"ha\.cf:3: \{% if x %\}: it is a template"),
-        ("ha.cf", b"node stra\xdfe\n", r"ha\.cf:1: byte 9 is not valid UTF-8"),
+        ("ha.cf", b"node stra\xdfe\n", r"ha\.cf:1: a character is not valid UTF-8"),
         ("ha.cf", b" \n", "is empty"),
-        ("cib.xml", b"<cib a='\xdf'/>", r"cib\.xml:1: byte 8 is not valid UTF-8"),
+        ("cib.xml", b"<cib a='\xdf'/>", r"cib\.xml:1: a character is not valid UTF-8"),
         ("ha.cf", b"node a\0\n", r"ha\.cf:1: a NUL"),
-        ("cib.xml", b"<?xml version='1.0' encoding='klingon'?><cib/>", "unknown encoding"),
+        ("cib.xml", b"<?xml version='1.0' encoding='ISO-8859-1'?><cib a='\xdf'/>", "save the file as UTF-8"),
     ],
 )
 def test_non_text_input_is_refused(tmp_path, name, content, words):
@@ -224,7 +224,6 @@ def test_calls_through_a_wrapper_function_are_recognised():
     "content",
     [
         b"<!-- Stra\xdfe -->\n<cib/>",
-        b"<?xml version='1.0' encoding='ISO-8859-1'?><cib a='\xdf'/>",
         b"node a # Stra\xdfe\n",
         b"\xef\xbb\xbfnode a\n",
     ],

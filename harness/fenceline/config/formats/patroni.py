@@ -9,7 +9,7 @@ import yaml
 
 from fenceline.config.formats.source import Source
 from fenceline.core.errors import FencelineError
-from fenceline.model.documents import parse_yaml
+from fenceline.model.documents import parse_foreign_yaml
 
 #: {setting: (Patroni's default, the least that a topology can describe)} in seconds
 _TIMEOUTS_S = {"ttl": (30, 5), "loop_wait": (10, 1), "retry_timeout": (10, 1)}
@@ -27,7 +27,7 @@ def parse_patroni(source: Source) -> dict[str, Any]:
         FencelineError: If it is not a YAML mapping.
     """
     try:
-        document = parse_yaml(source.text, may_repeat_keys=True)
+        document = parse_foreign_yaml(source.text)
     except (yaml.YAMLError, ValueError) as error:
         mark = getattr(error, "problem_mark", None)
         location = source.at(mark.line + 1 if mark else 0)

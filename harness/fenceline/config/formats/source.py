@@ -10,18 +10,13 @@ from pathlib import PurePosixPath
 
 from fenceline.config.formats.limits import MAX_FILE_BYTES, MAX_LINES, MIB, Allowance, InputLimitError
 from fenceline.core.errors import FencelineError
+from fenceline.core.text import as_seen, decode, with_plain_quotes
 
 _TEMPLATE_SUFFIXES = (".j2", ".jinja", ".jinja2", ".erb", ".epp", ".tmpl", ".tpl")
-_ENCODING = re.compile(rb"""\s*<\?xml[^>]*?encoding\s*=\s*["']([A-Za-z0-9._-]+)["']""")
-#: The byte order marks of UTF-16.
-UTF16_BOMS = (b"\xff\xfe", b"\xfe\xff")
 #: ANSI colour codes, which crm prints on a terminal or when colours are forced.
 _COLOURS = re.compile(r"\x1b\[[0-9;]*m|\x1b\(B")
-#: Typographic quotes, and option hyphens that a word processor turned into a dash.
-_TYPOGRAPHIC_QUOTES = re.compile(r"[“”„]([^“”„\"\n]*)[“”„]|(?<=[\s=])[‘’]([^‘’'\n]*)[‘’]")
+#: An option's hyphens that a word processor turned into a dash.
 _TYPOGRAPHIC_DASH = re.compile(r"(?<=\s)[–—](?=(\w\s)|[a-z])")
-#: A byte that is not valid UTF-8, after decoding with surrogateescape.
-_INVALID_BYTE = re.compile("[\udc80-\udcff]")
 
 
 class Location(str):
@@ -159,8 +154,6 @@ def find_included(pattern: str, parent: Source, sources: Sequence[Source]) -> li
 def decode_source(path: str, raw: bytes) -> Source:
     """Decode ``raw``, the content of ``path``.
 
-    The file must be UTF-8 or UTF-16, except that comments may contain any bytes and XML may declare another encoding.
-
     Raises:
         FencelineError: If the file is a template, not text, or larger than ``MAX_FILE_BYTES``.
     """
@@ -170,27 +163,13 @@ def decode_source(path: str, raw: bytes) -> Source:
             f"{path} is larger than {MAX_FILE_BYTES // MIB} MiB, the limit for a configuration file: "
             "leave it out, or give only the configuration in it"
         )
-    declared = _ENCODING.match(raw)
-    default_encoding = "utf-16" if raw[:2] in UTF16_BOMS else "utf-8-sig"  # what PowerShell's > writes
-    try:
-        text = raw.decode(declared[1].decode() if declared else default_encoding)
-    except LookupError as error:
-        raise FencelineError(f"{path}:1: {error}") from error
-    except UnicodeDecodeError:
-        text = raw.decode("utf-8-sig", errors="surrogateescape")
-        _reject_invalid_bytes(path, text)
-        text = _INVALID_BYTE.sub("\ufffd", text)
-    if "\0" in text:
-        line = text[: text.index("\0")].count("\n") + 1
-        raise FencelineError(f"{path}:{line}: a NUL byte: this is not a configuration file")
-    text = _COLOURS.sub("", text).replace("\u00a0", " ")  # no-break spaces, from web pages
+    text = as_seen(_COLOURS.sub("", decode(raw, path)))
     return Source(path, text if text.lstrip().startswith("<") else _undo_typography(text))
 
 
 def _undo_typography(text: str) -> str:
     """Replace typographic quotes and dashes with their ASCII forms."""
-    text = _TYPOGRAPHIC_QUOTES.sub(lambda match: f'"{match[1]}"' if match[1] is not None else f"'{match[2]}'", text)
-    return _TYPOGRAPHIC_DASH.sub(lambda match: "-" if match[1] else "--", text)
+    return _TYPOGRAPHIC_DASH.sub(lambda match: "-" if match[1] else "--", with_plain_quotes(text))
 
 
 def _reject_template(path: str) -> None:
@@ -199,20 +178,3 @@ def _reject_template(path: str) -> None:
         raise FencelineError(
             f"{path} is a template (.{path.rpartition('.')[2]}): give the rendered file, as it is on a node"
         )
-
-
-def _reject_invalid_bytes(path: str, text: str) -> None:
-    """Raise FencelineError if a byte outside a comment is not valid UTF-8."""
-    first = text.lstrip()[:1]
-    for match in _INVALID_BYTE.finditer(text):
-        before = text[: match.start()]
-        if first == "<":
-            in_comment = before.rfind("<!--") > before.rfind("-->")
-        else:
-            in_comment = bool(re.search(r"(^|\s)[#!]", before.rpartition("\n")[2]))
-        if not in_comment:
-            line = before.count("\n") + 1
-            raise FencelineError(
-                f"{path}:{line}: byte {len(before.encode(errors='surrogateescape'))} is not valid UTF-8, which is "
-                "allowed only in comments: convert the file (iconv -f latin1 -t utf-8)"
-            )

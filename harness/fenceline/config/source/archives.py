@@ -22,11 +22,12 @@ from pathlib import Path, PurePosixPath
 from typing import IO, cast
 
 from fenceline.config.formats.limits import MAX_FILE_BYTES, MIB, Allowance, InputLimitError
-from fenceline.config.formats.source import UTF16_BOMS, Source, decode_source
+from fenceline.config.formats.source import Source, decode_source
 from fenceline.core.errors import FencelineError
 from fenceline.core.paths import UnsafePathError, confined
 from fenceline.core.project import ADOPTION_FOLDER
 from fenceline.core.terminal import one_line
+from fenceline.core.text import decode_unchecked
 
 #: The cluster's configuration files in a support report. The rest of a report is mostly logs.
 _CLUSTER_FILE = re.compile(
@@ -268,7 +269,7 @@ class _Reader:
                 self._kept.spend(len(raw), name)
                 file = io.BytesIO(raw)
             yield from self._read_archive(name, file, depth + 1)
-        elif (b"\0" in head and head[:2] not in UTF16_BOMS) or head.startswith(b"%PDF"):
+        elif "\0" in decode_unchecked(head) or head.startswith(b"%PDF"):
             yield NoText(name, "")
         else:
             raw = head + file.read(MAX_FILE_BYTES)
