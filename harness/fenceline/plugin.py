@@ -6,12 +6,11 @@ import functools
 import itertools
 import os
 import random
-import re
 import signal
 import subprocess
 import sys
 import threading
-from collections.abc import Callable, Generator, Iterator
+from collections.abc import Callable, Generator, Iterator, Sequence
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
@@ -31,20 +30,18 @@ from fenceline.core.errors import CheckFailed, FencelineError, HostError
 from fenceline.core.lock import mark_in_use
 from fenceline.core.project import KEEP_DAYS_INI
 from fenceline.core.repetition import REPETITION_PARAMETER, repetition_seed
-from fenceline.machines.supported_host import platform_problem, require_supported_host
+from fenceline.machines.supported_host import require_supported_host
 from fenceline.model.verdict import Verdict
-from fenceline.scenario.feature_file import FeatureFile, collect, group_by_cluster, steps_of, use_standard_texts
-from fenceline.scenario.gates import Gate, GateChecker, gates_of, option_gates
+from fenceline.scenario.feature_file import collect, collect_remaining, group_by_cluster, steps_of, use_standard_texts
+from fenceline.scenario.gates import GateChecker, option_gates
 from fenceline.scenario.names import (
     CONTEXT_FIXTURE,
     FENCELINE,
     GATE,
     REPEAT,
-    REPEAT_TAG,
     is_scenario,
     marker_option,
     marker_options,
-    own_repeat_count,
     parameter_markers,
     repetition_of,
     title_of,
@@ -71,6 +68,7 @@ from fenceline.scenario.result_output import (
     reraise_interrupt,
     show_failure_text,
 )
+from fenceline.scenario.run_tags import highest_run_count
 from fenceline.scenario.selection import Selection
 from fenceline.scenario.session_summary import IS_SCENARIO, RUN_FOLDER, SessionSummary
 
@@ -96,6 +94,7 @@ _MARKERS = (
 
 _MARKER_OPTIONS = "service", "changes", "repeat", "gates"
 _HAS_SCENARIOS = "fenceline_has_scenarios"  # the channel on which an xdist worker tells its controller so
+_ALLURE_BRIDGE = "fenceline-allure"
 _KNOWN_DEFECT = "taken for a known defect"
 _ID_SUFFIX = "fenceline_id_suffix"
 _SWEEP_POINTS = "fenceline_sweep_points"  # the report's attribute that brings _POINTS back from a forked process
@@ -119,10 +118,10 @@ def pytest_addoption(parser: pytest.Parser) -> None:
 
 
 @pytest.hookimpl(wrapper=True)
-def pytest_load_initial_conftests(parser: pytest.Parser) -> Generator[None]:
+def pytest_load_initial_conftests(parser: pytest.Parser, args: list[str]) -> Generator[None]:
     """Add the short option names, after all plugins and conftests have added theirs."""
     result = yield
-    add_short_options(parser)
+    add_short_options(parser, args)
     return result
 
 
@@ -134,24 +133,37 @@ def pytest_configure(config: pytest.Config) -> None:
         config.addinivalue_line("markers", marker)
     if option(config, "seed") is None:
         config.option.fenceline_seed = random.SystemRandom().randrange(2**32)
-    # A worker may have only some repetitions of a scenario, so it neither merges them nor checks their gates.
-    is_remote_worker = config.pluginmanager.has_plugin("fenceline.chaos.workers.remote_scenarios")
-    if config.getoption("--alluredir", None):
-        from fenceline.report.allure_bridge import AllureBridge
-
-        history = None if is_remote_worker else lambda: history_file(config, _runs_dir(config))
-        config.pluginmanager.register(AllureBridge(config, is_scenario, history), "fenceline-allure")
     _check_attach_options(config)
     option_gates(config)  # report a malformed one now
     config.pluginmanager.register(Selection(config), "fenceline-selection")
     summary = SessionSummary()
     if not hasattr(config, "workerinput"):
         begin_session()
-        if not is_remote_worker:
+        if not _is_remote_worker(config):
             config.pluginmanager.register(GateChecker(), "fenceline-gates")
             config.pluginmanager.register(summary, "fenceline-summary")
     if _remote_target(config):
+        _register_allure_bridge(config)
         _configure_remote_runs(config, summary)
+
+
+def _is_remote_worker(config: pytest.Config) -> bool:
+    """Such a worker may have only some repetitions of a scenario, so it neither merges them nor checks their gates."""
+    return config.pluginmanager.has_plugin("fenceline.chaos.workers.remote_scenarios")
+
+
+def pytest_itemcollected(item: pytest.Item) -> None:
+    if is_scenario(item):
+        _register_allure_bridge(item.config)
+
+
+def _register_allure_bridge(config: pytest.Config) -> None:
+    """Register the bridge once the session is known to have scenarios. Other sessions do not wait for its imports."""
+    if config.getoption("--alluredir", None) and not config.pluginmanager.has_plugin(_ALLURE_BRIDGE):
+        from fenceline.report.allure_bridge import AllureBridge
+
+        history = None if _is_remote_worker(config) else lambda: history_file(config, _runs_dir(config))
+        config.pluginmanager.register(AllureBridge(config, is_scenario, history), _ALLURE_BRIDGE)
 
 
 def _is_attached(config: pytest.Config) -> bool:
@@ -244,17 +256,31 @@ def pytest_sessionstart(session: pytest.Session) -> None:
         raise pytest.UsageError(f"fenceline: {error}") from None
 
 
-def pytest_report_header(config: pytest.Config) -> str:
+def pytest_report_collectionfinish(config: pytest.Config, items: Sequence[pytest.Item]) -> list[str]:
+    return _header(config) if any(map(is_scenario, items)) else []
+
+
+def _header(config: pytest.Config) -> list[str]:
+    """Return the line that precedes the scenarios, unless the options suppress pytest's header."""
+    if config.get_verbosity() < 0 or config.getoption("no_header", False):
+        return []
     driver = option(config, "driver")
     clocks = " (times in [ ] are the host's, all others the simulation's)" if _is_simulated(config) else ""
-    return f"fenceline: driver {driver}, seed {option(config, 'seed')}{clocks}"
+    return [f"fenceline: driver {driver}, seed {option(config, 'seed')}{clocks}"]
 
 
-def pytest_collect_file(file_path: Path, parent: pytest.Collector) -> FeatureFile | None:
-    feature = collect(file_path, parent) if file_path.suffix == ".feature" else None
+def pytest_collect_file(file_path: Path, parent: pytest.Collector) -> pytest.Collector | None:
+    feature = collect(file_path, parent)
     if feature is not None:
         escape_terminal_output(parent.config)
     return feature
+
+
+@pytest.hookimpl(wrapper=True, tryfirst=True, specname="pytest_collection_modifyitems")
+def pytest_collection_modifyitems_first(session: pytest.Session, items: list[pytest.Item]) -> Generator[None]:
+    """Add the features that only Fenceline can run, now that the test modules have bound theirs."""
+    items.extend(collect_remaining(session))
+    return (yield)
 
 
 @pytest.hookimpl(trylast=True)  # the repetition's number must follow the Examples values in the test id
@@ -273,24 +299,10 @@ def pytest_generate_tests(metafunc: pytest.Metafunc) -> None:
         and FENCELINE in metafunc.fixturenames
     ):
         metafunc.parametrize(FENCELINE, marker.args, indirect=True)
-    count = option(metafunc.config, "repeat") or own_repeat_count(definition)
-    count = max([count, *(gate.min_runs for gate in gates_of(definition))])
+    count = highest_run_count(definition)
     if count > 1:
         metafunc.fixturenames.append(REPETITION_PARAMETER)
         metafunc.parametrize(REPETITION_PARAMETER, range(1, count + 1))
-
-
-@pytest.hookimpl(tryfirst=True)  # pytest-bdd's own hook would take every tag
-def pytest_bdd_apply_tag(tag: str, function: Callable[..., object]) -> bool | None:
-    """Turn ``@repeat(N)`` and ``@p95(10s)`` into markers with an argument. Leave all other tags to pytest-bdd."""
-    if gate := Gate.parse(tag):
-        getattr(pytest.mark, GATE)(gate)(function)
-        return True
-    match = re.fullmatch(REPEAT_TAG, tag)
-    if match is None:
-        return None
-    getattr(pytest.mark, REPEAT)(int(match[1]))(function)
-    return True
 
 
 def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item]) -> None:
@@ -351,13 +363,6 @@ def _marker_problem(item: pytest.Item) -> str | None:
     if unknown := sorted({key for each in item.iter_markers(FENCELINE) for key in each.kwargs} - {*_MARKER_OPTIONS}):
         return f"{where}: the marker has no option {unknown[0]!r}; there are {', '.join(_MARKER_OPTIONS)}"
     return None
-
-
-@pytest.hookimpl(tryfirst=True)
-def pytest_cmdline_main(config: pytest.Config) -> None:
-    """Enter a user namespace before xdist starts its workers, when it is not yet known whether there are scenarios."""
-    if getattr(config.option, "numprocesses", None) and not config.option.collectonly and not platform_problem():
-        _enter_user_namespace(config)
 
 
 @pytest.hookimpl(tryfirst=True)
@@ -423,6 +428,11 @@ def pytest_xdist_node_collection_finished(node: Any) -> None:
     if node.fenceline_messages:
         escape_terminal_output(node.config)
         _check_host(node.config)
+        _enter_user_namespace(node.config)  # the workers end when this process is replaced
+        _register_allure_bridge(node.config)
+        if _WORKERS not in node.config.stash and (reporter := node.config.pluginmanager.get_plugin("terminalreporter")):
+            for line in _header(node.config):
+                reporter.write_line(line)
         _end_on_sigterm(node.config)
         node.nodemanager.EXIT_TIMEOUT = _WORKER_EXIT_TIMEOUT_S
         # execnet, which starts xdist's workers, has no public access to their processes

@@ -3,9 +3,11 @@
 from __future__ import annotations
 
 import os
+import re
 import subprocess
 import sys
 import textwrap
+from collections import Counter
 from pathlib import Path
 
 import pytest
@@ -221,3 +223,124 @@ def test_other_folders_may_be_named_and_errors_name_every_place(project):
     ), done.stdout
     done = project("--collect-only", "a.feature")
     assert "1 test collected" in done.stdout, done.stdout
+
+
+# -- neighbours ------------------------------------------------------------------------------------------------
+
+SHARED_STEP = THEIRS.replace("there are 5 cucumbers", "the cluster is healthy")
+SHARED_STEP_TESTS = THEIR_TESTS.replace("there are 5 cucumbers", "the cluster is healthy")
+
+
+def without_times(output: str) -> str:
+    return re.sub(r"(?m) in [\d.]+s|^plugins: .*|=+", "", output)
+
+
+@pytest.mark.parametrize("options", [("-v",), ("-v", "-n1"), ("--alluredir=results",)])
+def test_a_project_with_one_of_our_steps_and_tags_runs_as_without_fenceline(project, options):
+    project.write(
+        theirs_dot_feature=SHARED_STEP.replace("      Scenario:", "      @repeat(3)\n      Scenario:"),
+        test_theirs_dot_py=SHARED_STEP_TESTS,
+        conftest_dot_py="""
+        import sys
+        def pytest_bdd_apply_tag(tag):
+            print("own tag:", tag, file=sys.__stderr__)
+            return True
+        def pytest_sessionfinish():
+            assert not {"pydantic", "paramiko", "fenceline.steps"} & sys.modules.keys()
+        """,
+    )
+    ours, plain = (project("-s", *options, *plugins) for plugins in ((), ("-p", "no:fenceline")))
+    assert ours.returncode == 0 and "1 passed" in ours.stdout and "own tag: repeat(3)" in ours.stdout, ours.stdout
+    assert without_times(ours.stdout) == without_times(plain.stdout)
+    assert not (project.folder / "reports").exists()
+
+
+def test_another_project_gets_no_step_as_a_fixture(project):
+    project.write(theirs_dot_feature=SHARED_STEP, test_theirs_dot_py=SHARED_STEP_TESTS)
+    listed = project("--fixtures", "-v").stdout
+    assert re.findall(r"(?m)^(\S+).* -- .*fenceline/", listed) == ["fenceline_pool", "fenceline_context", "fenceline"]
+
+
+def test_the_workers_of_another_project_stay_out_of_a_user_namespace(project):
+    project.write(test_own_dot_py="import os\ndef test_own(): assert os.getuid() == 1000\n")
+    user = ["unshare", "--user", "--map-user=1000", "--map-group=1000"]
+    done = subprocess.run(
+        [*user, sys.executable, "-m", "pytest", "-n1"], cwd=project.folder, capture_output=True, text=True, timeout=120
+    )
+    assert done.returncode == 0, done.stdout + done.stderr
+
+
+def test_a_later_conftest_may_add_one_of_our_short_options(project):
+    project.write(a__b__conftest_dot_py=OTHER, a__b__test_own_dot_py="def test_own(): pass\n")
+    done = project()
+    assert done.returncode == 0, done.stdout
+
+
+def test_another_suite_keeps_its_features_beside_ours(project):
+    project.write(
+        theirs_dot_feature=SHARED_STEP,
+        test_theirs_dot_py=SHARED_STEP_TESTS,
+        ours_dot_feature=OURS.format(topology="web-iscsi"),
+    )
+    done = project("--collect-only")
+    assert done.returncode == 0 and "2 tests collected" in done.stdout, done.stdout
+    assert "1 passed" in project("-k", "cucumbers").stdout
+
+
+# -- files that must not vanish --------------------------------------------------------------------------------
+
+
+def test_a_feature_beside_ours_that_nothing_else_runs_is_not_skipped(project):
+    ours = OURS.format(topology="web-iscsi")
+    project.write(ours_dot_feature=ours, lost_dot_feature=re.sub("Given .*", "Given our cluster", ours))
+    done = project("--collect-only")
+    assert done.returncode == 2 and "lost.feature:3: unknown step: Given our cluster" in done.stdout, done.stdout
+    assert project("--collect-only", "ours.feature").returncode == 0
+
+
+def test_features_are_collected_however_they_were_saved(project):
+    text = textwrap.dedent(OURS.format(topology="web-iscsi")) + "# Müller\n"
+    encodings = {"a.feature": "cp1252", "b.feature": "utf-16", "c.feature": "utf-8-sig", "d.FEATURE": "utf-8"}
+    for name, encoding in encodings.items():
+        (project.folder / name).write_bytes(text.encode(encoding))
+    done = project("--collect-only")
+    assert "4 tests collected" in done.stdout, done.stdout
+    (project.folder / "e.feature.txt").write_text(text)
+    done = project("--collect-only")
+    assert done.returncode == 2 and "e.feature.txt: its scenarios would not run" in done.stdout, done.stdout
+
+
+def test_each_examples_table_is_repeated_as_its_tags_say(project):
+    project.write(
+        a_dot_feature="""
+        Feature: Gates
+          @repeat(3)
+          Scenario Outline: Gated
+            Given the topology "web-iscsi" is up and "web" is answering
+            When the power of the active node is cut
+            Then "web" relocates to the standby within <n> seconds
+
+            @p95(1s)
+            Examples:
+              | n  |
+              | 60 |
+
+            @repeat(2) @control
+            Examples:
+              | n  |
+              | 70 |
+              | 80 |
+
+            Examples:
+              | n  |
+              | 90 |
+        """
+    )
+
+    def runs(*options):
+        done = project("--collect-only", "--strict-markers", *options)
+        return Counter(re.findall(r"::test_gated\[(\d+)-\d+\]", done.stdout)) or done.stdout
+
+    assert runs() == {"60": 20, "70": 2, "80": 2, "90": 3}
+    assert runs("--repeat=4") == {"60": 20, "70": 4, "80": 4, "90": 4}
+    assert runs("-m", "percentile_gate or control") == {"60": 20, "70": 2, "80": 2}

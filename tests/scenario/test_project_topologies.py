@@ -52,4 +52,4 @@ def test_the_sample_is_tested_only_until_the_features_name_another_topology():
 def test_a_malformed_feature_is_named(capsys):
     FEATURE.write_text("Scenario: without a feature")
     assert main(["image", "key", "--project"]) == 1
-    assert "first.feature is not valid Gherkin" in capsys.readouterr().err
+    assert "first.feature:1: this is not Gherkin" in capsys.readouterr().err

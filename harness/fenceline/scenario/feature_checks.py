@@ -1,10 +1,11 @@
-"""Static checks of a feature file: whether it is a Fenceline feature, and which of its lines would not work.
+"""Static checks of a feature file: which of its lines would not work.
 
 In this module a ``definition`` is pytest-bdd's ``StepFunctionContext``.
 """
 
 from __future__ import annotations
 
+import bisect
 import contextlib
 import difflib
 import inspect
@@ -13,12 +14,13 @@ from collections.abc import Iterator, Sequence
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
-from pytest_bdd.gherkin_parser import Parser
 from pytest_bdd.parser import Feature
 from pytest_bdd.steps import step_function_context_registry
 
 from fenceline.core.registry import modules
+from fenceline.core.text import text_for_search
 from fenceline.model.load import TopologyError
+from fenceline.scenario.feature_reader import feature_text, gherkin_document
 from fenceline.scenario.gates import Gate
 from fenceline.scenario.grammar.reader import Reading, StepReader, UnreadableStep
 from fenceline.scenario.grammar.tokens import Names
@@ -50,15 +52,9 @@ def read_step(context: ScenarioContext, kind: str, text: str) -> Reading:
 
 
 def has_fenceline_step(path: Path) -> bool:
-    """Return whether any line of the feature file is a Fenceline step.
-
-    Other feature files belong to other test suites, which bind them in their own test modules.
-    """
+    """Return whether any line of the feature file is a Fenceline step."""
     definitions = [definition for definition in step_definitions() if is_fenceline_step(definition)]
-    try:
-        lines = path.read_text(encoding="utf-8").splitlines()
-    except (OSError, UnicodeDecodeError):
-        return False
+    lines = text_for_search(path).splitlines()
     texts = (line.strip().partition(" ")[2].strip() for line in lines)  # without its Given, When, Then, And, But or *
     return any(definition.parser.is_matching(text) for text in texts if text for definition in definitions)
 
@@ -91,7 +87,8 @@ def title_problems(path: Path) -> Iterator[str]:
 def tag_problems(path: Path, feature: Feature) -> Iterator[str]:
     """Yield a message for each malformed ``@repeat(N)`` or ``@p95(10s)`` tag, which would be silently ignored."""
     for template in feature.scenarios.values():
-        for tag in sorted({*template.tags, *feature.tags, *(tag for table in template.examples for tag in table.tags)}):
+        owners = filter(None, (feature, template.rule, template, *template.examples))
+        for tag in sorted({tag for owner in owners for tag in owner.tags}):
             if tag.lower().startswith(REPEAT) and not re.fullmatch(REPEAT_TAG, tag):
                 yield f"{path}:{template.line_number}: @{tag} has no valid count; write @{REPEAT}(5): {template.name}"
             elif re.match(r"[pP](?:[\d.]+[(=<:-]|[5-9]\d$)", tag) and Gate.parse(tag) is None:
@@ -103,18 +100,20 @@ def description_problems(path: Path, feature: Feature, project_folders: Sequence
 
     No list of mistakes is complete, so the text before a scenario's steps is accepted only if it ends like a sentence.
     """
-    definitions, lines = step_definitions(), path.read_text(encoding="utf-8").splitlines()
+    definitions, lines = step_definitions(), feature_text(path).split("\n")
+    templates = sorted(feature.scenarios.values(), key=lambda template: template.line_number)
     for section in _sections(path):
         start = section["location"]["line"]
         texts = list(filter(None, map(str.strip, section["description"].splitlines())))
         # Names in a step can only be read with a topology. That of the next scenario is the best guess.
-        steps = next((each.steps for each in feature.scenarios.values() if each.line_number >= start), [])
+        following = bisect.bisect_left(templates, start, key=lambda template: template.line_number)
+        steps = templates[following].steps if following < len(templates) else []
         reader = reader_for(steps, definitions, project_folders)
         suspects = [text for text in texts if _is_meant_as_step(text, reader)]
         if texts and "children" not in section and not _PROSE.search(" ".join(texts)):
             suspects.append(texts[-1])
         for suspect in suspects[:1]:
-            number = next(number for number, text in enumerate(lines[start:], start + 1) if text.strip() == suspect)
+            number = next(index + 1 for index in range(start, len(lines)) if suspect in lines[index])
             yield (
                 f"{path}:{number}: this step would not run, because it is part of a description: {suspect}\n"
                 '    begin it with Given, When, Then or And and a space, below a line "Scenario: TITLE". '
@@ -127,10 +126,10 @@ def _sections(path: Path) -> Iterator[Any]:
 
     pytest-bdd's own objects lack the description of an Examples table.
     """
-    document: Any = Parser().parse(path.read_text(encoding="utf-8"))
+    document = gherkin_document(path)
     sections = [document["feature"]] if "feature" in document else []
-    while sections:
-        yield (section := sections.pop(0))
+    for section in sections:  # the list grows meanwhile
+        yield section
         sections += [inner for child in section.get("children", ()) for inner in child.values()]
         sections += section.get("examples", ())
 

@@ -1,6 +1,6 @@
 """The pytest collector for feature files.
 
-pytest loads the plugin in every project, so heavy modules are imported only when there is a feature file.
+pytest loads the plugin in every project, so heavy modules are imported only for a feature file that is Fenceline's.
 """
 
 from __future__ import annotations
@@ -18,32 +18,70 @@ import pytest
 
 from fenceline.core.errors import FencelineError
 from fenceline.core.registry import modules
-from fenceline.scenario.names import FENCELINE, example_row, slug
-from fenceline.scenario.options import is_in_feature_folder, project_of
+from fenceline.scenario.feature_search import brings_up_topology, is_feature_file, is_misnamed_feature
+from fenceline.scenario.names import FENCELINE, example_row, repetition_of, slug
+from fenceline.scenario.options import has_own_settings, is_in_feature_folder, project_of
+from fenceline.scenario.run_tags import apply_tags, run_count, take_tags
+
+#: The feature files that may belong to another test suite, with their folders' collectors.
+_UNCLAIMED = pytest.StashKey[dict[Path, pytest.Collector]]()
 
 
-def collect(path: Path, parent: pytest.Collector) -> FeatureFile | None:
-    """Return a collector for the feature file ``path`` if it is a Fenceline feature, otherwise None.
+def collect(path: Path, parent: pytest.Collector) -> pytest.Collector | None:
+    """Return a collector for the file ``path`` if it is evidently a Fenceline feature, otherwise None.
 
-    It is one if it lies in a folder of the ini option ``fenceline_features``, is named on the command line, or has a
-    Fenceline step. The step definitions are registered with pytest in any case.
+    A feature file is one if it lies in a folder of the ini option ``fenceline_features``, is named on the command line,
+    or brings a topology up. See ``collect_remaining`` for the others.
+    """
+    if is_misnamed_feature(path):
+        return _MisnamedFile.from_parent(parent, path=path)
+    if not is_feature_file(path):
+        return None
+    if is_in_feature_folder(path, parent.config) or parent.session.isinitpath(path) or brings_up_topology(path):
+        return FeatureFile.from_parent(parent, path=path)
+    parent.config.stash.setdefault(_UNCLAIMED, {})[path] = parent
+    return None
+
+
+def collect_remaining(session: pytest.Session) -> Iterator[pytest.Item]:
+    """Yield the scenarios of the files that ``collect`` left, if they have a Fenceline step and no module binds them.
+
+    Their first step may be the project's own, or be missing. A project that does not use Fenceline has none.
+    """
+    unclaimed = session.config.stash.get(_UNCLAIMED, {})
+    if not unclaimed or not _uses_fenceline(session.config):
+        return
+    from pytest_bdd.feature import features as bound_features
+
+    from fenceline.scenario.feature_checks import has_fenceline_step
+
+    config = session.config
+    folders = [(config.invocation_params.dir / name.partition("::")[0]).resolve() for name in config.args]
+    for path, parent in unclaimed.items():
+        is_selected = any(path.resolve().is_relative_to(folder) for folder in folders)
+        if is_selected and str(path) not in bound_features and has_fenceline_step(path):
+            yield from session.genitems(FeatureFile.from_parent(parent, path=path))
+
+
+def _uses_fenceline(config: pytest.Config) -> bool:
+    """Return whether a scenario or the project's own code has loaded Fenceline's steps, or a setting names it."""
+    return "fenceline.api.scenario" in sys.modules or has_own_settings(config)
+
+
+def _register_steps(collector: pytest.Collector) -> None:
+    """Register all step definitions with pytest.
 
     Raises:
         pytest.Collector.CollectError: If a plug-in's steps cannot be imported.
     """
-    from fenceline.scenario.feature_checks import has_fenceline_step
-
-    plugins = parent.config.pluginmanager
+    plugins = collector.config.pluginmanager
     try:
         names = modules("step")
     except FencelineError as error:
-        raise parent.CollectError(f"{error.message}; {error.detail}") from None
+        raise collector.CollectError(f"{error.message}; {error.detail}") from None
     for name in names:
         if not plugins.has_plugin(name):
             plugins.register(sys.modules[name], name)
-    if is_in_feature_folder(path, parent.config) or parent.session.isinitpath(path) or has_fenceline_step(path):
-        return FeatureFile.from_parent(parent, path=path)
-    return None
 
 
 def group_by_cluster(items: Iterable[pytest.Item]) -> Iterator[pytest.Item]:
@@ -101,21 +139,24 @@ class FeatureFile(pytest.Module):
     swept: frozenset[str] = frozenset()
     templates: Mapping[str, Any] = MappingProxyType({})
 
+    def collect(self) -> Iterable[pytest.Item | pytest.Collector]:
+        """Return the tests. Each row of an outline is repeated as often as its own Examples table requires."""
+        items = cast(list[pytest.Item], super().collect())
+        return [item for item in items if (repetition_of(item) or 1) <= run_count(item)]
+
     def _getobj(self) -> types.ModuleType:
         from pytest_bdd import scenario
-        from pytest_bdd.feature import get_feature
+        from pytest_bdd.feature import features
 
         from fenceline.scenario.feature_checks import feature_problems
+        from fenceline.scenario.feature_reader import read_feature
         from fenceline.scenario.sweep_step import is_swept
 
-        base, name = str(self.path.parent), self.path.name
         try:
-            feature = get_feature(base, name)
-        except KeyError:
-            raise self.CollectError(f"{self.path}: there is no `Feature: NAME` in it") from None
-        except Exception as error:
-            # a Gherkin error has the file and the line, so no traceback is needed
-            raise self.CollectError(f"{self.path}: {error}") from None
+            feature = read_feature(self.path)
+        except FencelineError as error:
+            raise self.CollectError(str(error)) from None
+        _register_steps(self)
         errors = feature_problems(self.path, feature, project_of(self.config).topologies)
         if errors:
             raise self.CollectError("\n".join(errors))
@@ -126,12 +167,22 @@ class FeatureFile(pytest.Module):
         module = types.ModuleType(f"feature_{slug(self.path.stem)}")
         module.__file__ = str(self.path)
         vars(module)["pytestmark"] = getattr(pytest.mark, FENCELINE)
-        for title in feature.scenarios:
+        markers = take_tags(feature)
+        features[feature.filename] = feature  # `scenario` looks there before it reads the file
+        for title, template in feature.scenarios.items():
 
-            @scenario(name, title, features_base_dir=base)
+            @scenario(self.path.name, title, features_base_dir=str(self.path.parent))
             def test() -> None:
                 pass
 
+            apply_tags(test, template, markers)
             test.__name__ = f"test_{slug(title)}"
             setattr(module, test.__name__, test)
         return module
+
+
+class _MisnamedFile(pytest.File):
+    """A Fenceline feature with the wrong suffix."""
+
+    def collect(self) -> Iterable[pytest.Item]:
+        raise self.CollectError(f"{self.path}: its scenarios would not run: let its name end in .feature, or remove it")

@@ -56,7 +56,8 @@ def marker_option(item: Any, name: str) -> Any:
 
 def own_repeat_count(item: Any) -> int:
     """Return how often the scenario ``item`` asks to be run, by its marker or its tag."""
-    tag = item.get_closest_marker(REPEAT)
+    of_row = (marker for marker in getattr(getattr(item, "callspec", None), "marks", ()) if marker.name == REPEAT)
+    tag = next(of_row, None) or item.get_closest_marker(REPEAT)
     return int(marker_option(item, "repeat") or (tag.args[0] if tag else 1))
 
 

@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import argparse
 import re
+from collections.abc import Sequence
 from pathlib import Path
 from typing import Any, get_args
 
@@ -160,17 +161,22 @@ def add_options(parser: pytest.Parser) -> None:
     parser.addini(KEEP_DAYS_INI, "delete runs and campaigns after this many days, except the latest failures")
     parser.addini(
         FEATURES_INI,
-        "folders in which every feature file is a Fenceline feature; elsewhere a file needs at least one Fenceline "
-        "step (default: none)",
+        "folders in which every feature file is a Fenceline feature; elsewhere a file is one if it brings a "
+        "topology up (default: none)",
         type="paths",
     )
 
 
-def add_short_options(parser: pytest.Parser) -> None:
-    """Add the short names that are free. Call this after all other plugins have added their options."""
+def add_short_options(parser: pytest.Parser, arguments: Sequence[str]) -> None:
+    """Add the short names that ``arguments`` use and that are free. Call this after all other plugins' options.
+
+    The others stay free for a conftest.py that pytest loads later.
+    """
     group = parser.getgroup("fenceline")
+    given = {argument.partition("=")[0] for argument in arguments}
     for name, settings in _OPTIONS.items():
-        if name not in _HAVE_NO_SHORT_NAME and _is_free(parser, f"--{name}"):
+        is_wanted = name not in _HAVE_NO_SHORT_NAME and given & {f"--{name}", "--help", "-h"}
+        if is_wanted and _is_free(parser, f"--{name}"):
             group.addoption(f"--{name}", dest=_dest(name), **{**settings, "help": f"short for {_PREFIX}{name}"})
 
 
@@ -206,6 +212,12 @@ def project_of(config: pytest.Config) -> Project:
     if config.inipath is None and not config.getoption("rootdir"):
         return current_project(config.invocation_params.dir)
     return Project.of(config.rootpath, config.getini(TOPOLOGIES_INI))
+
+
+def has_own_settings(config: pytest.Config) -> bool:
+    """Return whether the ini file has a setting of Fenceline, or the command line names a driver."""
+    names = (FEATURES_INI, TOPOLOGIES_INI, DEFAULT_TAG_INI, KEEP_DAYS_INI)
+    return any(map(config.getini, names)) or option(config, "driver") != drivers.AUTO
 
 
 def is_in_feature_folder(path: Path, config: pytest.Config) -> bool:

@@ -5,11 +5,12 @@ from __future__ import annotations
 from collections.abc import Iterator
 from typing import Any
 
-from pytest_bdd.parser import FeatureParser
-
-from fenceline.core.project import Project, ProjectError, ini_words
+from fenceline.core.project import Project, ini_words
+from fenceline.core.text import text_for_search
 from fenceline.model.load import known_topologies, load_with_overrides
 from fenceline.model.topology import Topology
+from fenceline.scenario.feature_reader import read_feature
+from fenceline.scenario.feature_search import is_feature_file
 from fenceline.scenario.options import FEATURES_INI
 from fenceline.scenario.step_requirements import given_topology
 
@@ -18,10 +19,10 @@ def tested_topology_names(project: Project) -> list[str]:
     """Return the topologies that the tests of ``project`` name, or without any, those in its own folders.
 
     Raises:
-        ProjectError, TopologyError: If a feature file is malformed.
+        FencelineError, TopologyError: If a feature file is malformed.
     """
     files = (path for pattern in ("test_*.py", "[!.]*/**/test_*.py") for path in project.root.glob(pattern))
-    code = "".join(path.read_text(errors="replace") for path in files if "site-packages" not in path.parts)
+    code = "".join(text_for_search(path) for path in files if "site-packages" not in path.parts)
     in_python = {name for name in _own_names(project) if f'"{name}"' in code or f"'{name}'" in code}
     return sorted({name for name, _ in _in_features(project)} | in_python) or _own_names(project)
 
@@ -30,7 +31,7 @@ def project_topologies(project: Project, release: str | None = None) -> list[Top
     """Return the project's own topologies, and that of each Gherkin scenario with its overrides.
 
     Raises:
-        ProjectError, TopologyError: If a feature file or a topology is malformed.
+        FencelineError, TopologyError: If a feature file or a topology is malformed.
     """
     uses = [*_in_features(project)]
     # Tests in Python may use the others. A file that a scenario overrides need not be valid alone.
@@ -46,11 +47,9 @@ def _own_names(project: Project) -> list[str]:
 def _in_features(project: Project) -> Iterator[tuple[str, dict[str, Any] | None]]:
     """Yield (topology, overrides) for each scenario."""
     folders = ini_words(project.root, FEATURES_INI) or ["features"]
-    for path in sorted(path for folder in folders for path in (project.root / folder).rglob("*.feature")):
-        try:
-            feature = FeatureParser(str(path.parent), path.name).parse()
-        except Exception as error:  # pytest-bdd raises errors of many types
-            raise ProjectError(f"{path} is not valid Gherkin: {error}") from error
+    paths = (path for folder in folders for path in (project.root / folder).rglob("*"))
+    for path in sorted(filter(is_feature_file, paths)):
+        feature = read_feature(path)
         for template in feature.scenarios.values():
             for row in [row for table in template.examples for row in table.as_contexts()] or [{}]:
                 if given := given_topology(template.render(row).steps):

@@ -1,0 +1,98 @@
+"""Feature files as editors, wikis and PowerShell save them."""
+
+import pytest
+
+from fenceline.core.errors import FencelineError
+from fenceline.scenario.feature_checks import feature_problems
+from fenceline.scenario.feature_reader import feature_text, read_feature
+from fenceline.scenario.feature_search import brings_up_topology, is_misnamed_feature
+
+CLEAN = '''Feature: A cut
+  Scenario: A cut
+    Given the topology "web-iscsi" is up and "web" is answering, with
+      """
+      boot_time: 5s
+      """
+    When the power of node rs-01 is cut
+    Then "web" relocates to the standby within 30 seconds
+'''
+SAVED = {
+    "BOM": CLEAN.encode("utf-8-sig"),
+    "PowerShell": CLEAN.replace("\n", "\r\n").encode("utf-16"),
+    "old Mac": CLEAN.replace("\n", "\r").encode(),
+    "no-break spaces": CLEAN.replace(" ", "\u00a0").encode(),
+    "invisible characters": CLEAN.replace("When", "\u200bWhen").replace("topology", "topo\u00adlogy").encode(),
+    "no-break hyphens": CLEAN.replace("-", "\u2011").encode(),
+    "English quotes": CLEAN.replace(' "w', " “w").replace('" ', "” ").replace('"""', "“””").encode(),
+    "German quotes": CLEAN.replace(' "w', " „w").replace('" ', "“ ").encode(),
+}
+
+
+@pytest.fixture
+def save(tmp_path):
+    def write(content, name="a.feature"):
+        (path := tmp_path / name).write_bytes(content if isinstance(content, bytes) else content.encode())
+        return path
+
+    return write
+
+
+@pytest.mark.parametrize("how", SAVED)
+def test_a_feature_means_the_same_however_it_was_saved(save, how):
+    path = save(SAVED[how])
+    assert brings_up_topology(path)
+    assert feature_text(path) == CLEAN
+    assert feature_problems(path, read_feature(path), ()) == []
+
+
+def test_typographic_quotes_stay_where_they_are_data(save):
+    text = CLEAN.replace("boot_time: 5s", "description: a “b”") + '    And the log has "unit “a” failed"\n'
+    assert feature_text(save(text)) == text
+
+
+@pytest.mark.parametrize(
+    ("content", "message"),
+    [
+        (CLEAN.replace("Scenario: A cut", "Scenario: Ärger").encode("cp1252"), ":2: a character is not valid UTF-8"),
+        (CLEAN.encode("utf-16-le"), ":1: a NUL byte"),
+        (f"```gherkin\n{CLEAN}```\n", ":1: this is not Gherkin: '```gherkin'"),
+        (CLEAN.replace("When", "when"), ":7: this is not Gherkin: 'when the power"),
+        (CLEAN.replace("Given", "And"), ":3: First step in a scenario"),
+        (CLEAN + "#" * 2**24, ": larger than 16 MiB: shorten it"),
+    ],
+    ids=["cp1252", "UTF-16 without BOM", "code fence", "keyword", "And", "large"],
+)
+def test_a_feature_that_cannot_be_read_is_found_and_refused(save, content, message):
+    path = save(content)
+    assert brings_up_topology(path)
+    with pytest.raises(FencelineError) as error:
+        read_feature(path)
+    assert str(error.value).startswith(f"{path}{message}")
+
+
+@pytest.mark.parametrize(
+    ("step", "is_ours"),
+    [
+        ('Given the toplogy "a" is up and "b" is answering', True),
+        ("Given The topology 'a' is up and 'b' is answring", True),
+        ('Angenommen the topology "a" is up and "b" is answering, with', True),
+        ('Given the topology "ring" is up and running', False),
+        ('Given the topology "ring" is deployed', False),
+        ('Given "web" is answering', False),
+        ("Given the cluster is healthy", False),
+        ('# Given the topology "a" is up and "b" is answering', False),
+    ],
+)
+def test_the_step_that_brings_a_topology_up_tells_whose_feature_it_is(save, step, is_ours):
+    assert brings_up_topology(save(f"Feature: F\n  Scenario: S\n    {step}\n")) is is_ours
+
+
+@pytest.mark.parametrize("suffix", ["feature.txt", "features", "feautre", "gherkin", "feature ", "FEATURE.TXT"])
+def test_a_stray_suffix_is_noticed_only_on_our_features(save, suffix):
+    assert is_misnamed_feature(save(CLEAN, f"a.{suffix}"))
+    assert not is_misnamed_feature(save("Feature: Theirs\n", f"b.{suffix}"))
+
+
+@pytest.mark.parametrize("suffix", ["feature", "FEATURE", "feature.bak", "feature~", "feature.j2", "md"])
+def test_backups_and_templates_are_no_misnamed_features(save, suffix):
+    assert not is_misnamed_feature(save(CLEAN, f"a.{suffix}"))
