@@ -27,17 +27,18 @@ from fenceline.model.verdict import Harm
 from fenceline.scenario.context import ScenarioContext
 from fenceline.scenario.step_requirements import detects, needs
 from fenceline.scenario.watcher import await_recovery
+from fenceline.stacks.capabilities import FENCER
 from fenceline.stacks.state import ClusterState
 
 
 @then(phrase(r"<node> is fenced within <seconds>"))
-@needs("fencing")
+@needs(FENCER)
 def is_fenced(context: ScenarioContext, node: str, seconds: str) -> None:
     Scenario(context).expect_fenced(node, within_s=float(seconds))
 
 
 @then(phrase(r"somebody is fenced within <seconds>"))
-@needs("fencing")
+@needs(FENCER)
 def somebody_fenced(context: ScenarioContext, seconds: str) -> None:
     Scenario(context).expect_fenced(within_s=float(seconds))
 

@@ -7,6 +7,7 @@ from fenceline.api.step_patterns import given, optional_seconds, phrase, sole_se
 from fenceline.model.verdict import Harm
 from fenceline.scenario.context import ScenarioContext
 from fenceline.scenario.step_requirements import detects, needs
+from fenceline.stacks.capabilities import FENCER
 
 
 @then_now_or_within("exactly one node owns the VIP")
@@ -60,7 +61,7 @@ def not_fenced(context: ScenarioContext, node: str) -> None:
 
 @then("exactly one node is fenced")
 @then(phrase("exactly one node is fenced within <seconds>"))
-@needs("fencing")
+@needs(FENCER)
 def one_fenced(context: ScenarioContext, seconds: str | None = None) -> None:
     Scenario(context).expect_fenced(within_s=optional_seconds(seconds))
     at_most_one_fenced(context)

@@ -6,6 +6,7 @@ from fenceline.api.scenario import Scenario
 from fenceline.api.step_patterns import optional_seconds, phrase, sole_service, then
 from fenceline.scenario.context import ScenarioContext
 from fenceline.scenario.step_requirements import needs
+from fenceline.stacks.capabilities import FENCER
 
 
 @then(phrase("<service> fails over"))
@@ -23,7 +24,7 @@ def fails_over(
 
 
 @then(phrase("<node> is fenced"))
-@needs("fencing")
+@needs(FENCER)
 def is_fenced_within_budget(context: ScenarioContext, node: str) -> None:
     Scenario(context).expect_fenced(node)
 

@@ -216,7 +216,13 @@ def test_roles_that_need_a_running_cluster_are_accepted(problems, when):
 def test_the_scenario_s_own_changes_count(problems):
     then = "the active node is fenced within 20 seconds"
     assert problems("web-nfs-heartbeat", then=then, changes="fencing: {method: ipmi}") == []
-    assert problems("web-iscsi", then=then, changes="fencing: {method: none}")
+    assert problems("web-nfs-heartbeat", then=then)
+
+
+def test_a_fencing_may_be_expected_of_a_pacemaker_that_has_it_switched_off(problems):
+    """The run then shows what happens without it, and fails."""
+    then = "the active node is fenced within 20 seconds"
+    assert problems("web-iscsi", then=then, changes="fencing: {method: none}") == []
 
 
 def test_an_invalid_topology_is_reported_too(problems):

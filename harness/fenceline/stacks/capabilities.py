@@ -49,6 +49,9 @@ from fenceline.model.storage import storage_kinds_in
 from fenceline.model.topology import Service, Topology
 from fenceline.model.virtual_machines import is_virtual_machine
 
+#: What a step needs to expect a fencing: software that could fence. If fencing is switched off, the step fails.
+FENCER = "fencing software"
+
 
 def stack_daemons(topology: Topology) -> dict[str, str]:
     """Return {daemon: process name} for the daemons of the stack, including sbd."""
@@ -101,6 +104,8 @@ def capabilities_of(topology: Topology) -> frozenset[str]:
     names |= {"leader"} if topology.stack.leader_command else set()
     if topology.fencing.method != "none":
         names.add("fencing")
+    if names & {"fencing", "fencing by hand"}:
+        names.add(FENCER)
     if IPMI in topology.fencing.devices:
         names.add("BMC")
     if topology.fencing.pdus:
@@ -161,7 +166,7 @@ def missing_capabilities_reason(topology: Topology, needed: Iterable[str]) -> st
     missing = sorted(set(needed) - available)
     if not missing:
         return None
-    return (
-        f"the {topology.stack.kind} stack of the topology {topology.name!r} offers no {', no '.join(missing)}; "
-        f"it offers {', '.join(sorted(available))}"
-    )
+    reason = f"the {topology.stack.kind} stack of the topology {topology.name!r} offers no {', no '.join(missing)}"
+    kinds = tuple(name.rpartition(" ")[0] + " " for name in missing if " " in name)
+    alternatives = sorted(name for name in available if name.startswith(kinds))
+    return f"{reason}; it offers {', '.join(alternatives)}" if alternatives else reason

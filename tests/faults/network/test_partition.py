@@ -245,7 +245,7 @@ def test_one_kind_is_dropped_and_no_other(net):
 
 def test_a_kind_of_another_stack_is_refused():
     reason = incompatibility(make_fault("packet-drop", network="heartbeat", kind="vrrp"), load_topology("web-iscsi"))
-    assert "the pacemaker stack of the topology 'web-iscsi' offers no packets vrrp; it offers" in reason
+    assert "the pacemaker stack of the topology 'web-iscsi' offers no packets vrrp; it offers packets all" in reason
 
 
 def test_heartbeat_packets_use_the_port_of_the_topology():
