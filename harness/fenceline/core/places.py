@@ -3,6 +3,10 @@
 from __future__ import annotations
 
 import os
+import shlex
+import shutil
+import sys
+import sysconfig
 from collections.abc import Mapping
 from pathlib import Path
 
@@ -20,6 +24,18 @@ def shipped(name: str) -> Path:
 def documentation(page: str) -> Path:
     """Return the path of an installed documentation page, such as ``how-to/kvm.md``, for use in messages."""
     return shipped("docs") / page
+
+
+def command(name: str) -> str:
+    """Return what a user must type to run the program ``name`` of Fenceline's own environment, such as pytest.
+
+    That is its full path if PATH leads to another one or to none, as after ``uv tool install`` or pipx.
+    """
+    own = Path(sysconfig.get_path("scripts")) / name
+    if not own.exists():
+        return shlex.join([sys.executable, "-m", "fenceline.cli" if name == "fenceline" else name])
+    found = shutil.which(name)
+    return name if found and own.samefile(found) else shlex.quote(str(own))
 
 
 def cache_dir() -> Path:

@@ -104,6 +104,34 @@ def test_a_project_with_ci(new_project, service):
     assert "@" not in re.sub(r"actions/[a-z/-]+@", "", (folder / CI[service][0]).read_text())
 
 
+@pytest.mark.integration
+@pytest.mark.parametrize("other_pytest", ["", "#!/bin/sh\nexit 9\n"])
+def test_the_next_commands_work_if_only_fenceline_is_on_the_path(tmp_path, monkeypatch, capsys, other_pytest):
+    """That is how uv and pipx install it."""
+    (programs := tmp_path / "bin").mkdir()
+    (programs / "fenceline").symlink_to(Path(sys.executable).with_name("fenceline"))
+    if other_pytest:
+        (programs / "pytest").write_text(other_pytest)
+        (programs / "pytest").chmod(0o755)
+    monkeypatch.setenv("PATH", str(programs))
+    assert main(["init", str(tmp_path / "my tests")]) == 0
+    cd, doctor, _, test = (line.partition("#")[0] for line in capsys.readouterr().err.splitlines()[1:5])
+    assert doctor.split() == ["fenceline", "doctor"]
+    done = subprocess.run(f"{cd} && {test} --collect-only -q", shell=True, capture_output=True, text=True, timeout=120)
+    assert "1 test collected" in done.stdout, done.stdout + done.stderr
+
+
+@pytest.mark.integration
+def test_the_hint_about_fencing_leaves_a_scenario_that_runs(tmp_path):
+    assert main(["init", str(tmp_path)]) == 0
+    topology = tmp_path / "topologies/my-web.yaml"
+    assert "`method: none`" in topology.read_text()
+    topology.write_text(topology.read_text().replace("  method: ipmi", "  method: none"))
+    command = [sys.executable, "-m", "pytest", "--collect-only", "-q"]
+    done = subprocess.run(command, cwd=tmp_path, capture_output=True, text=True, timeout=120)
+    assert "1 test collected" in done.stdout, done.stdout
+
+
 def test_the_default_folder_is_the_current_one(tmp_path, monkeypatch, capsys):
     monkeypatch.chdir(tmp_path)
     assert main(["init"]) == 0

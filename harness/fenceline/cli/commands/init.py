@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import argparse
+import shlex
 import tomllib
 from importlib.metadata import version
 from pathlib import Path
@@ -11,7 +12,7 @@ from fenceline.cli.commands.cluster import log_progress
 from fenceline.core.distribution import DISTRIBUTION
 from fenceline.core.errors import FencelineError
 from fenceline.core.paths import confined
-from fenceline.core.places import documentation
+from fenceline.core.places import command, documentation
 
 _TEMPLATES = Path(__file__).with_name("project")
 #: The template of each file of a project.
@@ -61,15 +62,19 @@ def init(args: argparse.Namespace) -> int:
         with target.open("x", encoding="utf-8") as file:
             file.write(_fill_in((_TEMPLATES / source).read_text(encoding="utf-8")))
         print(target)
-    log_progress(
-        "next:\n"
-        + (f"  cd {folder}\n" if folder != Path(".") else "")
-        + (f"  {_WHEEL}   # commit this wheel: CI installs it\n" if args.ci != "none" else "")
-        + "  fenceline doctor                  # check this host\n"
-        "  fenceline image build --project   # once, about three minutes\n"
-        "  pytest                            # run features/first.feature\n"
-        f"documentation: {documentation('index.md')}"
-    )
+    lines = ["next:"]
+    if folder != Path("."):
+        lines.append(f"  cd {shlex.quote(str(folder))}")
+    if args.ci != "none":
+        lines.append(f"  {_WHEEL}   # commit this wheel: CI installs it")
+    commands = {
+        f"{command('fenceline')} doctor": "check this host",
+        f"{command('fenceline')} image build --project": "once, some minutes",
+        command("pytest"): "run features/first.feature",
+    }
+    width = max(map(len, commands))
+    lines += [f"  {text:{width}}   # {purpose}" for text, purpose in commands.items()]
+    log_progress("\n".join([*lines, f"documentation: {documentation('index.md')}"]))
     return 0
 
 

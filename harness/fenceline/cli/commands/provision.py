@@ -11,6 +11,7 @@ from typing import TYPE_CHECKING
 
 from fenceline.cli.commands.cluster import interrupt_on_termination, log_progress, provisioned_topology
 from fenceline.core.errors import FencelineError
+from fenceline.core.places import command
 from fenceline.core.progress import Progress
 from fenceline.core.project import current_project
 from fenceline.core.terminal import printable
@@ -55,7 +56,7 @@ def provision(args: argparse.Namespace) -> int:
     if args.feature:
         Path(args.feature).parent.mkdir(parents=True, exist_ok=True)
         write_output(Path(args.feature), _feature_text(topology, stable_name(args.topology, folders), result))
-        log_progress(f"next:\n  pytest {args.feature}")
+        log_progress(f"next:\n  {command('pytest')} {args.feature}")
     return 0
 
 
