@@ -61,3 +61,19 @@ def test_only_edited_copies_of_the_input_are_reported(root):
     (root / "config/same").write_bytes("ä\r\n".encode())
     (root / "config/edited").write_text("weight -60")
     assert edited_inputs(root) == ["config/edited"]
+
+
+@pytest.mark.parametrize(
+    ("name", "text"),
+    [
+        ("pytest.ini", "\ufeff[pytest]\r\nfenceline_topologies = clusters\r\n"),
+        (".pytest.ini", "[pytest]\nfenceline_topologies = clusters"),
+        ("pytest.toml", '[pytest]\nfenceline_topologies = ["clusters"]'),
+        ("tox.ini", "[tox]\n[pytest]\nfenceline_topologies = clusters"),
+        ("setup.cfg", "[tool:pytest]\nfenceline_topologies = clusters"),
+    ],
+)
+def test_the_commands_read_each_file_that_pytest_reads(tmp_path, name, text):
+    (tmp_path / "pyproject.toml").write_text("[tool.ruff]")
+    (tmp_path / name).write_text(text)
+    assert current_project(tmp_path).topologies == (tmp_path / "clusters",)

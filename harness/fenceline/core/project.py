@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import configparser
 import hashlib
 import json
 import re
@@ -12,15 +11,25 @@ from collections.abc import Iterable, Mapping
 from dataclasses import dataclass
 from pathlib import Path
 
+import iniconfig
+
 from fenceline.core.errors import FencelineError
 from fenceline.core.paths import confined, real_path
+from fenceline.core.text import decode
 
 #: pytest's ini option that names the folders of a project's own topologies, and its default.
 TOPOLOGIES_INI, TOPOLOGIES = "fenceline_topologies", "topologies"
 #: pytest's ini option for the days after which runs and campaigns are deleted.
 KEEP_DAYS_INI = "fenceline_keep_days"
+#: {a file of pytest's settings: its section}, in the order in which pytest looks for them.
+_SETTINGS_FILES = {
+    **dict.fromkeys(("pytest.toml", ".pytest.toml", "pytest.ini", ".pytest.ini"), "pytest"),
+    "pyproject.toml": "tool.pytest",
+    "tox.ini": "pytest",
+    "setup.cfg": "tool:pytest",
+}
 #: A folder that contains any of these is a project. The nearest such folder wins.
-_PROJECT_MARKERS = ("pytest.ini", "pyproject.toml", "features")
+_PROJECT_MARKERS = ("pytest.ini", ".pytest.ini", "pytest.toml", ".pytest.toml", "pyproject.toml", "features")
 #: An adopted project's private folder for the input files, and its subfolder for the reports that quote them.
 CONFIG_FOLDER, ADOPTION_FOLDER = "config", ".fenceline"
 #: The file in which ``adopt`` saves ``input_hashes``.
@@ -92,7 +101,7 @@ def current_project(start: Path | None = None) -> Project:
     If no folder looks like a project, ``start`` itself is the project.
 
     Raises:
-        ProjectError: If its pytest.ini or pyproject.toml cannot be read.
+        ProjectError: If its settings cannot be read.
     """
     start = (start or Path.cwd()).absolute()
     root = enclosing_project(start) or start
@@ -108,26 +117,41 @@ def enclosing_project(start: Path) -> Path | None:
 
 
 def ini_words(root: Path, option: str) -> list[str]:
-    """Return the words that pytest's ini ``option`` lists in the pytest.ini of ``root``, or else its pyproject.toml.
+    """Return the words that pytest's ini ``option`` lists in the settings file that pytest would take in ``root``.
 
     Raises:
         ProjectError: If the file cannot be read.
     """
-    ini, toml = root / "pytest.ini", root / "pyproject.toml"
-    try:
-        if ini.is_file():
-            parser = configparser.ConfigParser(interpolation=None)
-            parser.read_string(ini.read_text())
-            return shlex.split(parser.get("pytest", option, fallback=""))
-        if toml.is_file():
-            settings = tomllib.loads(toml.read_text()).get("tool", {}).get("pytest", {})
-            paths = settings.get("ini_options", settings).get(option, [])
-            return list(map(str, paths)) if isinstance(paths, list) else shlex.split(str(paths))
-    except OSError as error:
-        raise ProjectError(f"{error.filename}: {error.strerror}") from error
-    except (configparser.Error, ValueError) as error:
-        raise ProjectError(f"{ini if ini.is_file() else toml}: {error}".replace("\n", " ")) from error
+    for name, section in _SETTINGS_FILES.items():
+        path = root / name
+        try:
+            if not path.is_file():
+                continue
+            settings = _settings(path, section)
+            if settings is None and "pytest" not in name:  # such a file may belong to other tools alone
+                continue
+            value = (settings or {}).get(option, "")
+            return list(map(str, value)) if isinstance(value, list) else shlex.split(str(value))
+        except OSError as error:
+            raise ProjectError(f"{error.filename}: {error.strerror}") from error
+        except iniconfig.ParseError as error:
+            raise ProjectError(str(error)) from error
+        except ValueError as error:
+            raise ProjectError(f"{path}: {error}") from error
     return []
+
+
+def _settings(path: Path, section: str) -> Mapping[str, object] | None:
+    """Return the ``section`` of the ini or TOML file ``path``, or None if it has none."""
+    text = decode(path.read_bytes(), str(path))
+    if path.suffix != ".toml":
+        return iniconfig.IniConfig(path, text).sections.get(section)
+    table = tomllib.loads(text)
+    for key in section.split("."):
+        if not isinstance(table.get(key), dict):
+            return None
+        table = table[key]
+    return dict(table.get("ini_options", table))
 
 
 def input_hashes(texts: Mapping[str, str]) -> str:
