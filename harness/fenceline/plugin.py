@@ -888,12 +888,15 @@ def pytest_bdd_after_step(request: pytest.FixtureRequest, step: Step) -> None:
 
 @pytest.hookimpl(tryfirst=True)  # Allure must get the error with its secrets masked
 def pytest_bdd_step_error(
-    request: pytest.FixtureRequest, step: Step, step_func: Callable, exception: BaseException
+    request: pytest.FixtureRequest, scenario: GherkinScenario, step: Step, step_func: Callable, exception: BaseException
 ) -> None:
     from fenceline.scenario.step_requirements import detected_harm
 
     if context := request.node.stash.get(_CONTEXT, None):
         context.steps.end(_text_of(step), exception, detected_harm(step_func))
+        later = scenario.steps[[each is step for each in scenario.steps].index(True) + 1 :]
+        if later and context.run.topology is not None:  # otherwise the run has no folder yet
+            context.run.note(unreached_steps=list(map(_text_of, later)))
 
 
 def _text_of(step: Step) -> str:
