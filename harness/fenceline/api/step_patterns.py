@@ -16,6 +16,7 @@ from fenceline.core.errors import FaultError
 from fenceline.faults import FAULTS
 from fenceline.judge.registry import INVARIANTS
 from fenceline.judge.timeline.resources import resource_keys
+from fenceline.model.strict import NODE_NAME
 from fenceline.model.topology import Topology
 from fenceline.model.topology_fields import NetworkRole
 from fenceline.scenario.anchors import anchor_predicate
@@ -25,7 +26,7 @@ from fenceline.scenario.roles import ROLE
 
 F = TypeVar("F", bound=Callable[..., Any])
 #: A node, by role or name: "the active node", "the DC", "the node that serves \"web\" now", "node rs-01".
-NODE = rf'(?P<node>{ROLE}|(?:the member with the connection to )?(?:the )?node "?[A-Za-z0-9-]+"?)'
+NODE = rf'(?P<node>{ROLE}|(?:the member with the connection to )?(?:the )?node "?{NODE_NAME}"?)'
 NUMBER = r"\d+(?:\.\d+)?"
 SECONDS = rf"(?P<seconds>{NUMBER}) seconds?"
 SERVICE = r'"(?P<service>[^"]+)"'

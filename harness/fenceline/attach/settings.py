@@ -10,7 +10,7 @@ from pydantic import Field, IPvAnyAddress, ValidationError, model_validator
 from fenceline.core.errors import FencelineError
 from fenceline.model.documents import errors_text, read_mapping
 from fenceline.model.guarantees import DATABASE_PROTOCOLS
-from fenceline.model.strict import Name, SingleLine, Strict
+from fenceline.model.strict import Name, NodeName, SingleLine, Strict
 from fenceline.model.units import Duration
 
 FILE = "attach.yaml"
@@ -128,7 +128,7 @@ class AttachSettings(Strict):
 
     cluster: SingleLine = Field(description="the cluster's name; Corosync's cluster_name must match, if it is set")
     topology: Name = Field(description="the topology in topologies/ that describes the cluster")
-    nodes: dict[Name, AttachedNode] = Field(min_length=1, description="the members, by their names in the topology")
+    nodes: dict[NodeName, AttachedNode] = Field(min_length=1, description="the members, by their names in the topology")
     services: dict[Name, AttachedService] = Field(description="the services, by their names in the topology")
     traffic: dict[Name, list[Selector]] = Field(
         default_factory=dict,

@@ -95,7 +95,7 @@ class RoleMap:
     def with_roles(self, text: str) -> str:
         """Replace the topology's node names with their roles."""
         for role, name in self.nodes.items():
-            text = re.sub(rf"(?<![\w-]){re.escape(name)}(?![\w-])", f"<{role}>", text)
+            text = re.sub(rf"(?<![\w-]){re.escape(name)}(?![\w-]|\.\w)", f"<{role}>", text)
         return text.replace("<", "").replace(">", "")
 
 

@@ -77,7 +77,7 @@ def parse(node: str, text: str) -> Audit:
         elif tag == "crash":
             crashes.append(rest)
         elif tag == "df" and len(fields) >= 6:
-            used_percent, mountpoint = fields[4].rstrip("%"), fields[5]
+            used_percent, mountpoint = fields[4].rstrip("%"), " ".join(fields[5:])
             if used_percent.isdigit():  # not the heading
                 free[mountpoint] = 100 - int(used_percent)
         elif tag == "log" and len(fields) == 2:

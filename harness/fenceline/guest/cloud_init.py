@@ -126,6 +126,7 @@ def _user_data(topology: Topology, node: str, login_key: KeyPair, host_key: KeyP
         ],
         "ssh_keys": {"ed25519_private": host_key.private, "ed25519_public": host_key.public},
         "manage_etc_hosts": False,
+        **({"fqdn": node, "prefer_fqdn_over_hostname": True} if "." in node else {}),
         "write_files": [
             *({"path": path, "content": text} for path, text in files.items()),
             {"path": "/etc/hosts", "content": etc_hosts(topology).partition("\n")[2], "append": True},

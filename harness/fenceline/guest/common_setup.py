@@ -47,6 +47,17 @@ failed() {{
 set -E
 trap failed ERR
 """
+#: The command hostname refuses an underscore, and systemd removes it. The kernel and the cluster software accept it.
+_HOSTNAME_UNIT = "fenceline-hostname.service"
+_HOSTNAME_UNIT_TEXT = """\
+[Unit]
+DefaultDependencies=no
+Before=sysinit.target systemd-journald.service
+[Service]
+Type=oneshot
+RemainAfterExit=yes
+ExecStart=/bin/sh -c 'echo {node} >/proc/sys/kernel/hostname'
+"""
 
 
 def create_seed_disk(
@@ -69,7 +80,12 @@ def create_seed_disk(
     seed.add("/root/.ssh/authorized_keys", login_key.public + "\n", 0o600)
     seed.add("/etc/ssh/ssh_host_ed25519_key", host_key.private, 0o600)
     seed.add("/etc/ssh/ssh_host_ed25519_key.pub", host_key.public + "\n")
-    seed.setup += [f"hostname {node}", "chmod 700 /root /root/.ssh", _ALLOW_SERVICE_STARTS]
+    if "_" in node:
+        seed.add(f"/etc/systemd/system/{_HOSTNAME_UNIT}", _HOSTNAME_UNIT_TEXT.format(node=node))
+        seed.units.append(_HOSTNAME_UNIT)
+    else:
+        seed.setup.append(f"hostname {node}")
+    seed.setup += ["chmod 700 /root /root/.ssh", _ALLOW_SERVICE_STARTS]
     # pvpanic reports a guest's panic to QEMU at once. User-Mode Linux, whose root disk is /dev/ubda, does not need it.
     seed.setup.append("[ -e /dev/ubda ] || modprobe -q pvpanic-mmio")
     seed.setup += _network_commands(topology, node)

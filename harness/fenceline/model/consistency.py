@@ -77,6 +77,8 @@ def _provision_problems(topology: TopologyFields) -> Iterator[str]:
         yield "networks: provision needs a network with the role service"
     if topology.upgrade:
         yield "provision: cannot be combined with upgrade"
+    for name in (name for name in topology.nodes if "_" in name and topology.has_cloud_image(name)):
+        yield f"nodes.{name}: cloud-init cannot set a host name with an underscore: write a hyphen"
     if any(map(topology.has_cloud_image, topology.nodes)):
         for name in (name for name, network in topology.networks.items() if network.bond):
             yield f"networks.{name}.bond: is not supported with guest.image"
@@ -292,6 +294,9 @@ def _application_problems(topology: TopologyFields, path: str, service: Service,
         )
     elif resource.kind == "daemon" and resource.document_root is None and service.filesystem is None:
         problems.append(f"{path}.document_root: required, because the group has no file system; name a local folder")
+    has_space = service.filesystem is not None and " " in service.filesystem.mountpoint
+    if has_space and resource.kind == "daemon" and resource.document_root is None:
+        problems.append(f"{path}: {resource.name} cannot use a mountpoint with a space: choose another path")
     return problems
 
 

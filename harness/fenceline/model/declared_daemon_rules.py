@@ -95,6 +95,8 @@ def _agent_problems(topology: TopologyFields, path: str, service: Service, resou
         and (service.group.index(resource) < service.group.index(service.filesystem))
     ):
         problems.append(f"{path}: uses @mountpoint@, so it must come after the file system in the group")
+    if service.filesystem is not None and " " in service.filesystem.mountpoint and _mentions(resource, "mountpoint"):
+        problems.append(f"{path}: @mountpoint@ is not quoted, and the path has a space: write the path itself")
     return problems
 
 

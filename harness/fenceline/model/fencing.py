@@ -7,7 +7,7 @@ from typing import Annotated, Literal
 from pydantic import Field
 
 from fenceline.model.declared_daemons import Options
-from fenceline.model.strict import Name, Strict
+from fenceline.model.strict import Name, NodeName, Strict
 from fenceline.model.units import Duration
 
 #: The built-in device names. Every other name is a PDU. SCSI means persistent reservations (fence_scsi), which only cut
@@ -52,7 +52,7 @@ class Sbd(Strict):
 class Pdu(Strict):
     """A power distribution unit with switched outlets. It has its own address in the management network."""
 
-    outlets: dict[Annotated[int, Field(ge=1, le=48)], Name] = Field(
+    outlets: dict[Annotated[int, Field(ge=1, le=48)], NodeName] = Field(
         min_length=1,
         description=(
             "the node on each outlet; a node with two power supplies is listed twice, here or on another unit, and "
@@ -93,7 +93,7 @@ class Fencing(Strict):
     )
     sbd: Sbd | None = Field(None, description="settings of the device sbd")
     action: Literal["reboot", "off"] = "reboot"
-    delay: dict[Name, Duration] = Field(
+    delay: dict[NodeName, Duration] = Field(
         default_factory=dict,
         description=(
             "pcmk_delay_base per node: the delay before this node is fenced; in a two-node split, the node with the "

@@ -9,7 +9,7 @@ from pydantic import Field, JsonValue, model_validator
 
 from fenceline.core.places import cache_dir
 from fenceline.core.project import TOPOLOGIES
-from fenceline.model.strict import Mountpoint, Name, SingleLine, Strict
+from fenceline.model.strict import Mountpoint, Name, NodeName, SingleLine, Strict
 from fenceline.model.units import Duration
 
 _Identifier = Annotated[str, Field(pattern=r"^[A-Za-z_][A-Za-z0-9_]*$")]
@@ -32,7 +32,7 @@ class Provision(Strict):
     script: SingleLine | None = Field(
         None, description="a script, relative to this file; it runs as root on the first member"
     )
-    groups: dict[Annotated[str, Field(pattern=r"^[\w.-]+$")], tuple[Name, ...]] = Field(
+    groups: dict[Annotated[str, Field(pattern=r"^[\w.-]+$")], tuple[NodeName, ...]] = Field(
         default_factory=dict, description="the inventory's groups, each with its machines"
     )
     variables: dict[_Identifier, JsonValue] = Field(

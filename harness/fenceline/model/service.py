@@ -15,7 +15,7 @@ from fenceline.model.declared_daemons import AgentResource, Extra, LocalDisk, Op
 from fenceline.model.guarantees import DATABASE_PROTOCOLS, Guarantees
 from fenceline.model.login import DEFAULT_LOGIN, Login
 from fenceline.model.storage import storage_kinds, with_disk_fields
-from fenceline.model.strict import GuestPath, Mountpoint, Name, SingleLine, Strict
+from fenceline.model.strict import GuestPath, Mountpoint, Name, NodeName, ServiceMountpoint, SingleLine, Strict
 from fenceline.model.units import DecisecondSetting, Duration
 
 
@@ -53,7 +53,7 @@ else:
 class Filesystem(_OnADisk):
     """A file system on a disk of the topology's storage, mounted on the node that runs the service."""
 
-    mountpoint: Mountpoint = "/srv/www"
+    mountpoint: ServiceMountpoint = "/srv/www"
     options: str = "noatime"
     monitor: Duration = 5.0
     monitor_depth: Literal[0, 10, 20] = Field(
@@ -103,7 +103,7 @@ class Daemon(Strict):
             "innodb_flush_log_at_trx_commit=0"
         ),
     )
-    real_servers: tuple[Name, ...] = Field((), description="haproxy: the machines that it forwards requests to")
+    real_servers: tuple[NodeName, ...] = Field((), description="haproxy: the machines that it forwards requests to")
     grace: Duration = Field(
         90.0,
         ge=10,
@@ -174,7 +174,7 @@ class VirtualServer(Strict):
 
     kind: Literal["virtual-server"]
     port: int = Field(80, ge=1, le=65535)
-    real_servers: tuple[Name, ...] = Field(min_length=1)
+    real_servers: tuple[NodeName, ...] = Field(min_length=1)
     algorithm: Literal["rr", "wrr", "lc", "wlc", "sh", "dh"] = "rr"
     forwarding: Literal["dr", "nat", "tun"] = Field(
         "dr", description="dr: direct routing; nat: replies return through the director; tun: IP in IP"
@@ -191,7 +191,7 @@ Resource = Annotated[Vip | Filesystem | Daemon | AgentResource | NfsExport | Vir
 class FailoverDomain(Strict):
     """Where a service may run, in RHCS's terms."""
 
-    nodes: tuple[Name, ...] = Field((), description="nodes in order of preference; empty: every cluster node")
+    nodes: tuple[NodeName, ...] = Field((), description="nodes in order of preference; empty: every cluster node")
     ordered: bool = Field(True, description="prefer the earlier node")
     restricted: bool = Field(False, description="never run outside of these nodes")
     failback: bool = Field(False, description="move back to a preferred node when it returns")
@@ -205,7 +205,7 @@ class FailoverDomain(Strict):
 class NfsClient(Strict):
     """A machine that mounts the service's export and runs the append workload on it, to show what a client sees."""
 
-    node: Name = Field(description="a machine with the role client")
+    node: NodeName = Field(description="a machine with the role client")
     mountpoint: Mountpoint = "/mnt/nfs"
     path: GuestPath | None = Field(
         None, description="with stack.config: the exported path that it mounts; default: that of the group's export"
@@ -223,7 +223,7 @@ _Iqn = Annotated[str, Field(pattern=r"^[A-Za-z0-9][A-Za-z0-9.:_-]{0,222}$")]
 class IscsiClient(Strict):
     """A machine that logs in to the service's iSCSI target and runs the append workload on one of its LUNs."""
 
-    node: Name = Field(description="a machine with the role client")
+    node: NodeName = Field(description="a machine with the role client")
     target: _Iqn
     lun: int = Field(0, ge=0)
     portal_port: int = Field(3260, ge=1, le=65535)
@@ -240,7 +240,7 @@ class Service(Strict):
         "one",
         description="all: on every cluster node at once (a Pacemaker clone); each node answers on its own address",
     )
-    endpoints: tuple[Name, ...] = Field(
+    endpoints: tuple[NodeName, ...] = Field(
         (),
         exclude_if=lambda names: not names,
         description=(

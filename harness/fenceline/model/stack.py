@@ -18,7 +18,7 @@ from pydantic import Field
 from fenceline.core.errors import HostError
 from fenceline.core.registry import Registry, stale_checkout
 from fenceline.model.log_format import LogFormat
-from fenceline.model.strict import Name, SingleLine, Strict
+from fenceline.model.strict import Name, NodeName, SingleLine, Strict
 from fenceline.model.topology_view import TopologyView
 from fenceline.model.units import Duration, MillisecondSetting
 
@@ -41,9 +41,9 @@ class Quorum(Strict):
     """The rules that decide which partition may carry on after a split."""
 
     policy: Literal["majority", "two_node", "qdevice"] = "majority"
-    device: Name | None = Field(None, description="the machine that runs corosync-qnetd, for the policy qdevice")
+    device: NodeName | None = Field(None, description="the machine that runs corosync-qnetd, for the policy qdevice")
     algorithm: Literal["ffsplit", "lms"] = "ffsplit"
-    tie_breaker: Name = Field(
+    tie_breaker: NodeName = Field(
         "lowest",
         description=(
             "the partition that the quorum device prefers in a tie: the one with the lowest or highest node id "
@@ -68,7 +68,7 @@ class Quorum(Strict):
     heuristics: Heuristics | None = Field(
         None, description="health checks on each member; the quorum device prefers the partition that passes them"
     )
-    auto_tie_breaker: Name | None = Field(
+    auto_tie_breaker: NodeName | None = Field(
         None,
         description=(
             "without a quorum device: of two equal halves, the one with this node keeps quorum; takes the same "

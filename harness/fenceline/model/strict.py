@@ -7,6 +7,9 @@ from typing import Annotated
 from pydantic import AfterValidator, BaseModel, ConfigDict, Field
 
 Name = Annotated[str, Field(pattern=r"^[A-Za-z0-9][A-Za-z0-9-]{0,30}$")]
+#: A node's name is its host name, which may be fully qualified. Linux allows 64 bytes for it.
+NODE_NAME = r"[A-Za-z0-9][A-Za-z0-9_-]*(?:\.[A-Za-z0-9][A-Za-z0-9_-]*)*"
+NodeName = Annotated[str, Field(pattern=f"^{NODE_NAME}$", max_length=63)]
 
 #: Limits of a path inside a guest, in bytes. The second is Linux's NAME_MAX. The first keeps a debugfs command within
 #: that program's line buffer: the rest of a longer line would be read as another command.
@@ -39,13 +42,15 @@ def guest_path(path: str) -> str:
 
 
 SingleLine = Annotated[str, AfterValidator(single_line)]
-#: A path inside a guest. The three forms below add a pattern to the same check.
+#: A path inside a guest. The forms below add a pattern to the same check.
 GuestPath = Annotated[str, AfterValidator(guest_path)]
 AbsoluteGuestPath = Annotated[str, Field(pattern=r"^/\S+$"), AfterValidator(guest_path)]
 #: Relative to the root of a disk.
 RelativeGuestPath = Annotated[str, Field(pattern=r"^[A-Za-z0-9_][A-Za-z0-9_./-]*$"), AfterValidator(guest_path)]
 #: Safe to use unquoted in fstab, haresources and shell commands.
-Mountpoint = Annotated[str, Field(pattern=r"^/[A-Za-z0-9/_.-]+$"), AfterValidator(guest_path)]
+Mountpoint = Annotated[str, Field(pattern=r"^/[\w/.-]+$"), AfterValidator(guest_path)]
+#: The mountpoint of a service's file system. It may also have single spaces within a name, and so must be quoted.
+ServiceMountpoint = Annotated[str, Field(pattern=r"^/[\w/.@+-]+(?: [\w/.@+-]+)*$"), AfterValidator(guest_path)]
 
 
 class Strict(BaseModel):

@@ -22,7 +22,7 @@ from fenceline.model.provision import OWN_CLIENT, Provision
 from fenceline.model.service import Filesystem, Service
 from fenceline.model.stack import STACKS, StackModel, default_stack
 from fenceline.model.storage import Disk, StorageKind, storage_kinds, storage_kinds_in, storage_model
-from fenceline.model.strict import Name, SingleLine, Strict
+from fenceline.model.strict import Name, NodeName, SingleLine, Strict
 from fenceline.model.topology_view import NetworkRole, NodeRole
 from fenceline.model.units import Bandwidth, Duration, MillisecondSetting, Size
 from fenceline.model.virtual_machines import virtual_machine_packages
@@ -179,7 +179,7 @@ class TopologyFields(Strict):
     journal: Literal["volatile", "persistent"] = Field(
         "volatile", description="persistent: journald's log survives reboots"
     )
-    nodes: dict[Name, Node] = Field(min_length=1)
+    nodes: dict[NodeName, Node] = Field(min_length=1)
     networks: dict[Name, Network] = Field(min_length=1)
     storage: Storage = Storage()
     stack: Stack = Field(default_stack(), validate_default=True)

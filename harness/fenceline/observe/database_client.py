@@ -19,12 +19,13 @@ from fenceline.observe.database_sessions import SESSIONS, DatabaseSession, Rejec
 
 @dataclass(frozen=True)
 class Database:
-    """A database that speaks ``protocol``, and is reached through ``network``."""
+    """A database that speaks ``protocol``, and is reached through ``network``. ``nodes`` are those of the topology."""
 
     protocol: str
     network: Sockets
     clock: Clock
     login: Login = DEFAULT_LOGIN
+    nodes: tuple[str, ...] = ()
 
     def connect(self, endpoint: tuple[str, int], within: float) -> socket.socket:
         """Return a connected socket whose operations may each take ``within`` seconds. Raise OSError if that fails."""
@@ -40,7 +41,11 @@ class Database:
 
     def log_in(self, sock: socket.socket, within: float) -> DatabaseSession:
         """Return a session on ``sock``. Raise OSError or ValueError if that fails."""
-        return SESSIONS[self.protocol](sock, within * self.clock.time_scale, self.login)
+        session = SESSIONS[self.protocol](sock, within * self.clock.time_scale, self.login)
+        short_name = session.node.partition(".")[0]  # a playbook may have added a domain to the host name
+        if session.node not in self.nodes and short_name in self.nodes:
+            session.node = short_name
+        return session
 
 
 class ClientThread:

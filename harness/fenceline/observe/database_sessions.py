@@ -63,7 +63,7 @@ class MysqlSession:
             self._connection.connect(sock)
         except pymysql.MySQLError as error:
             raise self._converted(error) from error
-        self.node = str(self._query("SELECT @@hostname")[0][0]).partition(".")[0]
+        self.node = str(self._query("SELECT @@hostname")[0][0])
 
     def append(self, number: int) -> None:
         self._change(f"INSERT INTO {RECORDS_TABLE} (id, node) VALUES ({number}, {self._connection.escape(self.node)})")
@@ -123,7 +123,7 @@ class PgsqlSession:
         self._dialogue = PgsqlDialogue("", "select pg_read_file('/etc/hostname')", login, _MAX_REPLY_BYTES)
         try:
             name = _converse(self._socket, self._dialogue, self._dialogue.opening, (self._NOT_PERMITTED,))
-            self.node = str(name).strip().partition(".")[0]
+            self.node = str(name).strip()
         except Rejected:  # only a superuser may read files
             self.node = self._query("select host(inet_server_addr())") or ""
 

@@ -51,7 +51,7 @@ class RegisterClients:
         for name, service in ((name, service) for name, service in services.items() if service.guarantees):
             (vip,), network = targets_of(topology, name, service), topology.networks_with("service")[0]
             own_port = (service.daemon and service.daemon.port) or vip.port
-            database = Database(service.protocol, self._network, clock, service.login)
+            database = Database(service.protocol, self._network, clock, service.login, tuple(self._topology.nodes))
             for client, node in enumerate([*[None] * VIP_CLIENTS * bool(service.vip), *topology.cluster_nodes]):
                 endpoint = (str(address(topology, node, network)), own_port) if node else vip.endpoint
                 randomness = random.Random(clock.random_bytes(8, f"client {client} of {name}"))

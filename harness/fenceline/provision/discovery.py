@@ -96,7 +96,8 @@ def _discover(cluster: ProvisionedCluster, progress: Progress) -> Discovery:
         return {node: Member(cast(RelaySession, cluster.session(node))) for node in blank.cluster_nodes}
 
     files = _configuration(cluster, members())
-    project = make_project(classify_sources([Source(name, text) for name, text in files.items()]), blank.name)
+    inputs = classify_sources([Source(name, text) for name, text in files.items()])
+    project = make_project(inputs, blank.name, machine_names=blank.cluster_nodes)
     for line in mask(format_text(project.diagnostics, ())).splitlines():
         progress(one_line(line))
     names = sorted(project.machines or project.topology.cluster_nodes)

@@ -178,7 +178,9 @@ class Services:
         disks = [(kind, disk) for kind in storage_kinds_in(topology) for disk in kind.disks(topology)]
         entry = {key: value for key, value in entry.items() if all(key != kind.disk_field for kind in storage_kinds())}
         for member in self._members.values():
-            fstype, _, source = member.output(f"findmnt -nro FSTYPE,SOURCE -M {mountpoint}").strip().partition(" ")
+            fstype, _, source = (
+                member.output(f"findmnt -nro FSTYPE,SOURCE -M {shlex.quote(mountpoint)}").strip().partition(" ")
+            )
             if not source:
                 continue
             below = [source, *member.output(f"lsblk -snlpo KNAME {shlex.quote(source)}").split()]
@@ -340,10 +342,10 @@ class Services:
         topology, writers, mountpoints = self._topology, dict[tuple[str, str], str](), list[str]()
         disks = [(kind, disk.name) for kind in storage_kinds_in(topology) for disk in kind.disks(topology)]
         for (kind, disk), (node, member) in product(disks, self._members.items()):
-            command = f"lsblk -nro MOUNTPOINT $(readlink -e {kind.device(topology, disk)} || echo missing)"
+            command = f"lsblk -nlo MOUNTPOINT $(readlink -e {kind.device(topology, disk)} || echo missing)"
             if not kind.is_block:
                 continue
-            for mountpoint in member.output(command).split():
+            for mountpoint in filter(None, map(str.strip, member.output(command).splitlines())):
                 mountpoints.append(mountpoint)
                 fstype = member.output(f"findmnt -nro FSTYPE -O rw -M {shlex.quote(mountpoint)}").strip()
                 is_exclusive = fstype and fstype not in CLUSTER_FILESYSTEMS

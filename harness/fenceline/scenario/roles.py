@@ -6,6 +6,7 @@ import re
 from collections.abc import Callable, Collection, Mapping
 
 from fenceline.core.errors import ClusterError
+from fenceline.model.strict import NODE_NAME
 from fenceline.model.topology import Topology
 
 #: Pacemaker's Designated Controller. Only the running cluster knows which node it is.
@@ -80,7 +81,7 @@ def resolve_node(
     connected = re.fullmatch(r"the member with the connection to (.+)", text)
     if connected:
         return holder(resolve_node(connected[1], node_by_role, topology, serving, holder))
-    match = re.fullmatch(r'(?:(?:the )?node )?"?([A-Za-z0-9-]+)"?', text)
+    match = re.fullmatch(rf'(?:(?:the )?node )?"?({NODE_NAME})"?', text)
     if match and match[1] in topology.nodes:
         return match[1]
     raise ClusterError(

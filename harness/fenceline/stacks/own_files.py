@@ -18,10 +18,11 @@ from fenceline.guest.seed import SeedDisk
 from fenceline.model.addressing import bmc_address, management_address, pdu_address
 from fenceline.model.documents import read_text
 from fenceline.model.fencing import BMC_USER
+from fenceline.model.strict import NODE_NAME
 from fenceline.model.topology import Topology
 
 CIB, COROSYNC, FILES, SETUP, REPAIR = "cib.xml", "corosync.conf", "files", "setup.sh", "repair.sh"
-_PLACEHOLDER = re.compile(r"@(bmc-user|bmc-password|(?:bmc|management|pdu) [A-Za-z0-9-]+)@")
+_PLACEHOLDER = re.compile(rf"@(bmc-user|bmc-password|(?:bmc|management|pdu) {NODE_NAME})@")
 
 
 def _folder(topology: Topology) -> Path:

@@ -49,6 +49,37 @@ def clean_project(cluster, **options):
     return make_project(classify_sources([Source(name, text) for name, text in CLEAN[cluster].items()]), **options)
 
 
+def with_mountpoint(path):
+    text = re.sub(r"directory=\S+", f'directory="{path}"', CLEAN["pacemaker"]["crm.txt"], count=1)
+    files = CLEAN["pacemaker"] | {"crm.txt": text}
+    return make_project(classify_sources([Source(name, text) for name, text in files.items()]))
+
+
+@pytest.mark.parametrize("path", ["/srv/my data", "/srv/données"])
+def test_a_mountpoint_with_a_space_or_an_accent_keeps_its_checks(path):
+    plain, project = with_mountpoint("/srv/plain"), with_mountpoint(path)
+    feature, _ = project.files["features/acceptance.feature"]
+    assert "never mounted" in feature and feature == plain.files["features/acceptance.feature"][0]
+    assert [service.filesystem.mountpoint for service in project.topology.services.values()] == [path]
+    assert project.topology.not_tested == plain.topology.not_tested
+    assert any(f"mkdir -p '{path}'" in text for text, _ in project.files.values())
+
+
+def test_a_file_system_that_cannot_be_observed_is_named_as_not_tested():
+    not_tested = with_mountpoint("/srv/a;b").topology.not_tested
+    assert any(re.fullmatch(r"where the file system \S+ is mounted", text) for text in not_tested), not_tested
+
+
+def test_members_keep_the_names_of_machines_that_exist():
+    names = clean_project("pacemaker").topology.cluster_nodes
+    renamed = {name: f"{name}_a.example.com" for name in names}
+    pattern = re.compile(rf"(?<![\w-])({'|'.join(names)})(?![\w-])")
+    files = [Source(name, pattern.sub(lambda m: renamed[m[0]], text)) for name, text in CLEAN["pacemaker"].items()]
+    assert make_project(classify_sources(files)).topology.cluster_nodes == tuple(f"{name}-a" for name in names)
+    project = make_project(classify_sources(files), machine_names=[*renamed.values()])
+    assert project.topology.cluster_nodes == tuple(renamed.values())
+
+
 def test_an_adopted_project_keeps_its_runs_for_a_week(tmp_path):
     clean_project("pacemaker").write(tmp_path)
     assert Project.of(tmp_path).keep_days() == 7

@@ -18,7 +18,7 @@ from fenceline.config.adopt.dispositions import Dispositions
 from fenceline.config.adopt.fencing import Fencing, uses_sbd
 from fenceline.config.adopt.installation import Installation
 from fenceline.config.adopt.network_layout import QUORUM_HOST, Layout
-from fenceline.config.adopt.project_paths import is_guest_path
+from fenceline.config.adopt.project_paths import is_guest_path, is_mountpoint
 from fenceline.config.adopt.quorum import quorum_section, votes
 from fenceline.config.adopt.running_state import stopped_ids
 from fenceline.config.adopt.software import iscsi, lvm, nfs
@@ -474,7 +474,8 @@ class CibTopology:
         server = next((resource for resource in real if resource.type in NFS_SERVERS), None)
         path = nfs.mounted_path([resource for resource in exports if resource in resources], exports)
         disks = [entry for entry in group if entry["kind"] == "filesystem" and "export" not in entry]
-        if path is None or not disks or not any(entry["kind"] == "vip" for entry in group):
+        has_usable_disk = bool(disks) and " " not in disks[0]["mountpoint"]
+        if path is None or not has_usable_disk or not any(entry["kind"] == "vip" for entry in group):
             return None
         daemon = {
             "kind": "daemon",
@@ -594,7 +595,7 @@ class CibTopology:
             other.value("directory")
             for other in siblings
             if other.type == "Filesystem"
-            and is_guest_path(other.value("directory"))
+            and (is_guest_path(other.value("directory")) or is_mountpoint(other.value("directory")))
             and siblings.index(other) < siblings.index(resource)
             and "ro" not in other.value("options").split(",")
         ]

@@ -15,7 +15,6 @@ from fenceline.config.convert.members import Members
 from fenceline.config.formats.blocks import Directive
 from fenceline.config.formats.cib.fencing import fence_targets
 from fenceline.config.formats.cib.view import Cib, Primitive
-from fenceline.config.formats.names import identifier
 from fenceline.config.source.agent_catalog import ADDRESS_AGENTS, CLOUD_ADDRESS_AGENTS
 from fenceline.config.source.fence_devices import ADDRESS_PARAMETERS, IPMI_AGENTS
 from fenceline.config.source.source_config import SourceConfig, interfaces_of, multicast_rings
@@ -85,8 +84,7 @@ class Layout:
     def _machine_names(self) -> dict[str, str]:
         names: dict[str, str] = {}
         for name in self._config.members:
-            short = name if re.fullmatch(r"[\d.]+|.*:.*", name) else name.split(".")[0]
-            machine = identifier(short, "node")
+            machine = self._config.machine_name(name, "node")
             while machine in (*names.values(), "client", QUORUM_HOST, "storage-host", "nfs-server"):
                 machine = f"{machine[:28]}-x"
             names[name] = machine

@@ -54,7 +54,7 @@ def adopt_patroni(
     """
     files: dict[str, InputFile] = {}
     for file in config.patroni:
-        files.setdefault(identifier(str(parse_patroni(file.source).get("name", "db")).split(".")[0], "db"), file)
+        files.setdefault(config.machine_name(str(parse_patroni(file.source).get("name", "db")), "db"), file)
     names, documents = list(files), [parse_patroni(file.source) for file in files.values()]
     spare = (each for number in range(len(names) + 1, 10) if (each := f"member-{number}") not in names)
     machines = [*names, *(next(spare) for _ in range(_MIN_MEMBERS - len(names)))]

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import json
 import re
+from collections.abc import Collection
 from dataclasses import replace
 from typing import Any
 
@@ -75,6 +76,7 @@ def make_project(
     forced_stubs: frozenset[str] = frozenset(),
     tools: Tools | None = None,
     state: ClusterState | None = None,
+    machine_names: Collection[str] = (),
 ) -> Project:
     """Build the project for the cluster in ``files``. Only the copies in ``config/`` contain the files' secrets.
 
@@ -85,6 +87,7 @@ def make_project(
         forced_stubs: Ids of resources that get a stub (a dummy agent) even though their software could run.
         tools: If given, they read crm text, and validate the generated files.
         state: That of the running Pacemaker cluster. Its stopped resources and its bans then count as intended.
+        machine_names: Those of the machines on which the files were found. Members with these names keep them.
 
     Raises:
         FencelineError: If the files cannot be parsed, are incomplete, or describe a cluster that cannot run. The
@@ -94,7 +97,7 @@ def make_project(
     sources = [file.source for file in masked]
     try:
         with oversized_numbers_explained(sources):
-            project = _adopt(masked, name, explicit_budget, forced_stubs, tools, state)
+            project = _adopt(masked, name, explicit_budget, forced_stubs, tools, state, machine_names)
     except FencelineError as error:
         raise FencelineError("\n  ".join((error.message, *unread_messages(sources))), error.detail) from error
     copies = {f"{CONFIG_FOLDER}/{harmless_name(file.name)}": file.source.text for file in files if file.kind != NO_TEXT}
@@ -115,12 +118,14 @@ def _adopt(
     forced_stubs: frozenset[str],
     tools: Tools | None,
     state: ClusterState | None,
+    machine_names: Collection[str],
 ) -> Project:
     """Do the same as ``make_project`` for ``files`` without secrets, but leave out their copies in ``config/``."""
     try:
         config = read_source_config(files, tools)
     except MembershipOnlyError as error:
         raise _with_diagnostics(error, run_rules(error.config, DEFAULT_BUDGET_S, {BUDGET_RULE})) from error
+    config.machine_names = machine_names
     config.has_explicit_budget = explicit_budget is not None
     # The rules judge the real cluster, whose applications may be slower than those of the test cluster.
     budget_s = failover_budget(config, explicit_budget).total

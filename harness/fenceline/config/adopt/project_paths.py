@@ -5,10 +5,14 @@ from __future__ import annotations
 import re
 from pathlib import PurePosixPath
 
+from pydantic import TypeAdapter, ValidationError
+
 from fenceline.config.source.input_files import InputFile
 from fenceline.core.project import ADOPTION_FOLDER
+from fenceline.model.strict import ServiceMountpoint
 
-_GUEST_PATH = re.compile(r"(/(?!\.\.?(/|$))[A-Za-z0-9_.:@+=,%-]{1,255})+/?")
+_GUEST_PATH = re.compile(r"(/(?!\.\.?(/|$))[\w.:@+=,%-]{1,255})+/?")
+_MOUNTPOINT = TypeAdapter[str](ServiceMountpoint)
 #: The folders on a member in which an input file may be installed.
 _ALLOWED_FOLDERS = (
     "/etc/",
@@ -35,7 +39,16 @@ _ACTIVE_NAME = re.compile(
 
 def is_guest_path(path: str) -> bool:
     """Return whether ``path`` is absolute, has no ``..``, and needs no quoting in a shell or a unit file."""
-    return bool(_GUEST_PATH.fullmatch(path)) and len(path) <= _MAX_PATH_LENGTH
+    is_short = len(path.encode()) <= _MAX_PATH_LENGTH and all(len(name.encode()) < 256 for name in path.split("/"))
+    return bool(_GUEST_PATH.fullmatch(path)) and is_short
+
+
+def is_mountpoint(path: str) -> bool:
+    """Return whether a topology accepts ``path`` as the mountpoint of a service's file system. It may need quoting."""
+    try:
+        return len(_MOUNTPOINT.validate_python(path).encode()) <= _MAX_PATH_LENGTH
+    except ValidationError:
+        return False
 
 
 def is_executed_on_host(path: str) -> bool:

@@ -69,7 +69,7 @@ class Stub:
     @property
     def line(self) -> str:
         """Its line in the stub table."""
-        return f"{self.id} {self.port} {self.start_s:g} {self.stop_s:g} {self.folder} {self.process} {self.address}"
+        return f"{self.id} {self.port} {self.start_s:g} {self.stop_s:g} {self.process} {self.address} {self.folder}"
 
     @property
     def repair(self) -> str:
@@ -128,7 +128,7 @@ AGENT = f"""\
 # Fenceline's stand-in: see {TABLE_PATH}
 I=${{OCF_RESOURCE_INSTANCE%%:*}}
 S=/run/fenceline-standin-$I
-while read -r id port starts stops folder process address; do
+while read -r id port starts stops process address folder; do
     [ "$id" = "$I" ] && break
 done <{TABLE_PATH}
 [ "$id" = "$I" ] || port=0 starts=0 stops=0 folder=- process=none address=-

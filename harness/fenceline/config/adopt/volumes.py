@@ -14,7 +14,7 @@ from typing import Any
 from fenceline.config.adopt.dispositions import Dispositions
 from fenceline.config.adopt.drbd_resources import DrbdResources
 from fenceline.config.adopt.installation import Installation
-from fenceline.config.adopt.project_paths import is_guest_path
+from fenceline.config.adopt.project_paths import is_guest_path, is_mountpoint
 from fenceline.config.adopt.software.lvm import VolumeGroup, volume_groups
 from fenceline.config.convert.members import Members
 from fenceline.config.convert.mount_options import ext4_options, is_bind, nfs_options
@@ -67,6 +67,8 @@ class Volumes:
         self.mounts: dict[str, dict[str, Any]] = {}
         #: The name of the LUN or export that replaces each device.
         self._names: dict[str, str] = {}
+        #: The ids of the Filesystem resources that have no such entry.
+        self._unobserved: set[str] = set()
         self.groups = volume_groups(self._cib, forced_stubs)
         for group in self.groups.values():
             self._add_physical_volume(group)
@@ -128,13 +130,13 @@ class Volumes:
         )
         is_mounted_twice = device in self._names and fstype not in CLUSTER_FILESYSTEMS
         mountpoint = mountpoint.rstrip("/")
-        is_valid_path = is_guest_path(mountpoint) and re.fullmatch(r"[A-Za-z0-9/_.-]+", mountpoint)
         if (
-            not is_valid_path
+            not is_mountpoint(mountpoint)
             or mountpoint in self.mounts
             or is_mounted_twice
             or is_bind(fstype, resource.value("options"))
         ):
+            self._unobserved.add(resource.id)
             self.dispositions.record(
                 resource.location,
                 "left out",
@@ -226,8 +228,11 @@ class Volumes:
         for resource in (resource for resource in self._cib.resources if resource.type == "Filesystem"):
             if is_bind(resource.value("fstype"), resource.value("options")) and is_guest_path(resource.value("device")):
                 installation.run_before_start(resource, f"mkdir -p {resource.value('device')}")
-            if is_guest_path(resource.value("directory")):
-                installation.run(f"mkdir -p {resource.value('directory')}")
+            directory = resource.value("directory")
+            if is_guest_path(directory) or is_mountpoint(directory):
+                installation.run(f"mkdir -p {shlex.quote(directory)}")
+            if resource.id in self._unobserved:
+                installation.not_tested.append(f"where the file system {resource.id} is mounted")
         if any(
             path.startswith("/dev/drbd") and not target.startswith("/dev/drbd") for path, target in self.links.items()
         ):
@@ -237,8 +242,9 @@ class Volumes:
                 folder = shlex.quote(path.rpartition("/")[0] or "/")
                 installation.run(f"mkdir -p {folder}; ln -sfn {target} {shlex.quote(path)}")
         for mountpoint, files in self.pages.items():
-            if commands := "; ".join(file_commands(mountpoint, files)):
-                wait = f"until grep -q ' {mountpoint} ' /proc/mounts; do sleep 1; done"
+            if commands := "; ".join(file_commands(shlex.quote(mountpoint), files)):
+                escaped = mountpoint.replace(" ", r"\\040")
+                wait = f"until grep -q ' {escaped} ' /proc/mounts; do sleep 1; done"
                 installation.run(f"({wait}; {commands}) </dev/null >/dev/null 2>&1 &")
 
     def parameters_of(self, resource: Primitive, topology: Topology) -> dict[str, str]:
@@ -249,7 +255,7 @@ class Volumes:
             return device if match[1] == "device" else device.split("/")[-2 if match[1] == "group" else -1]
 
         values = self.parameters.get(resource.id, {})
-        return {name: re.sub(r"^@(device|group|volume) (\S+)@$", filled, text) for name, text in values.items()}
+        return {name: re.sub(r"^@(device|group|volume) (.+)@$", filled, text) for name, text in values.items()}
 
     def _export(self, resource: Primitive, device: str, mountpoint: str) -> str:
         """Add an export in place of the NFS share ``device``, and return its name."""

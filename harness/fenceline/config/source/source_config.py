@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Sequence
+from collections.abc import Collection, Sequence
 from dataclasses import dataclass, field, replace
 from typing import TypeGuard
 
@@ -18,6 +18,7 @@ from fenceline.config.formats.crm.statements import extract_statements
 from fenceline.config.formats.crm.truncation import is_truncated
 from fenceline.config.formats.ha_cf import as_corosync_conf, runs_pacemaker
 from fenceline.config.formats.keepalived.preprocessor import INCLUDES, split_by_director
+from fenceline.config.formats.names import identifier
 from fenceline.config.formats.notes import Note, NoteCollector
 from fenceline.config.formats.pcs_config import parse_pcs_config
 from fenceline.config.formats.source import Location, Source
@@ -118,6 +119,14 @@ class SourceConfig:
     misspelled_node: tuple[str, str, str] | None = None
     #: Whether the user gave a failover budget with the files. Otherwise the budget is derived from them.
     has_explicit_budget: bool = False
+    #: The names of the machines, if these exist already. A member with such a name is not renamed.
+    machine_names: Collection[str] = ()
+
+    def machine_name(self, member: str, default: str) -> str:
+        """Return the name of the machine for ``member``, or ``default`` if no valid character remains."""
+        if member in self.machine_names:
+            return member
+        return identifier(member if re.fullmatch(r"[\d.]+|.*:.*", member) else member.split(".")[0], default)
 
     @property
     def require_cib(self) -> Cib:

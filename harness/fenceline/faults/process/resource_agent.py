@@ -295,9 +295,9 @@ class MountBusy(GuestFault):
         return f"/run/fenceline-busy-{self.service}.pid"
 
     def inject(self, cluster: ClusterHandle) -> None:
-        mountpoint, pid_file = self._mountpoint(cluster), self._pid_file
+        mountpoint, pid_file = shlex.quote(self._mountpoint(cluster)), self._pid_file
         program = (
-            f"sh -c 'echo $$ > {pid_file}; cd {mountpoint} && exec sleep 1000000'"
+            "sh -c " + shlex.quote(f"echo $$ > {pid_file}; cd {mountpoint} && exec sleep 1000000")
             if self.by == "process"
             else f"python3 -S -c {shlex.quote(_HIDDEN_HOLDER_SCRIPT)} {mountpoint} {pid_file}"
         )
@@ -317,7 +317,7 @@ class MountBusy(GuestFault):
             )
 
     def confirm(self, cluster: ClusterHandle, since_ns: int) -> dict[str, Any]:
-        mountpoint = self._mountpoint(cluster)
+        mountpoint = shlex.quote(self._mountpoint(cluster))
         lines = self._run(
             cluster,
             f"python3 -S -c {shlex.quote(_IS_BUSY_SCRIPT)} {mountpoint}; fuser -m {mountpoint} "

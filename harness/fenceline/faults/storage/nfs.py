@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import shlex
 import struct
 from dataclasses import dataclass, replace
 from typing import TYPE_CHECKING, Annotated, Any, ClassVar
@@ -226,7 +227,7 @@ class NfsStale(_ServerFault):
                     # Use a new name each time, to bypass the client's cache.
                     name = f".fenceline-{cluster.clock.now_ns()}"
                     result = cluster.session(node).run(
-                        f"timeout 10 touch -c {mountpoint}/{name}", within=20, check=False
+                        f"timeout 10 touch -c {shlex.quote(mountpoint)}/{name}", within=20, check=False
                     )
                     # The message begins with "Stale" or "stale".
                     error = "stale" if "tale file handle" in result.err else result.err.strip()

@@ -27,6 +27,8 @@ from fenceline.machines.uml.kernel import is_compiled_kernel_selected, kernel_fo
 #: Preset, because calibration takes up to 0.2 s and depends on the host's load. Only ``udelay`` uses it, and no UML
 #: device depends on that. The value is typical of a 2.4 GHz CPU.
 _LOOPS_PER_JIFFY = 24_000_000
+#: The folder of the management console's socket. A node's name could make that path too long.
+_UMID = "uml"
 
 
 class UmlMachine(MachineBase):
@@ -71,7 +73,7 @@ class UmlMachine(MachineBase):
             "con0=fd:0,fd:1",
             "ssl=null",
             f"ssl0=null,fd:{agent_pipe}",
-            f"umid={self.name}",
+            f"umid={_UMID}",
             f"uml_dir={spec.folder}",
             *cards,
             "net.ifnames=0",
@@ -187,7 +189,7 @@ class UmlMachine(MachineBase):
     def _sysrq(self, letter: str) -> str:
         if not shutil.which("uml_mconsole", path=search_path()):
             raise HostError("uml_mconsole is not installed: `fenceline doctor` shows how to install it")
-        socket = self.spec.folder / self.name / "mconsole"
+        socket = self.spec.folder / _UMID / "mconsole"
         try:
             # Use the sandbox: the guest may have replaced the socket with a link to one of the host's.
             result = Sandbox(readable=[self.spec.folder]).run(

@@ -199,7 +199,7 @@ def _argument_rules(names: Names, quotes: str) -> Iterator[tuple[str, str, Token
 
 def _compiled(names: Names, quotes: str) -> list[tuple[re.Pattern[str], str, Token]]:
     return [
-        (re.compile(rf"(?:{pattern})(?![\w-])", re.IGNORECASE), term, token)
+        (re.compile(rf"(?:{pattern})(?![\w-]|\.\w)", re.IGNORECASE), term, token)
         for pattern, term, token in _argument_rules(names, quotes)
     ]
 

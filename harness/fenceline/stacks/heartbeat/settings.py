@@ -12,7 +12,7 @@ from pydantic import Field
 from fenceline.model.declared_daemons import OptionValue
 from fenceline.model.log_format import LogFormat
 from fenceline.model.stack import NO_QUORUM, OwnFiles, Quorum, StackModel
-from fenceline.model.strict import Name
+from fenceline.model.strict import Name, NodeName
 from fenceline.model.topology_view import TopologyView
 from fenceline.model.units import Duration
 from fenceline.stacks.heartbeat.logs import LOG_FORMAT
@@ -50,14 +50,14 @@ class HeartbeatSettings(StackModel):
     )
     mcast_group: IPv4Address = IPv4Address("239.0.0.1")
     auth: Literal["crc", "md5", "sha1"] = Field("sha1", description="how heartbeats are signed; crc is only a checksum")
-    ping: tuple[Name, ...] = Field(
+    ping: tuple[NodeName, ...] = Field(
         (),
         description=(
             "ping nodes, which ipfail counts separately: machines, or 'client' for Fenceline's own address in the "
             "service network"
         ),
     )
-    ping_group: dict[Name, tuple[Name, ...]] = Field(
+    ping_group: dict[Name, tuple[NodeName, ...]] = Field(
         default_factory=dict, description="ping groups: alive while one of their machines answers"
     )
     ipfail: bool = Field(False, description="give up the services when the peer reaches more ping nodes")

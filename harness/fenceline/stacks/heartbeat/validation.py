@@ -108,6 +108,8 @@ def _service_problems(topology: Topology) -> list[str]:
         if not service.domain.ordered:
             messages.append(f"{path}.domain.ordered: in haresources every service has its preferred node")
         for index, resource in enumerate(service.group):
+            if resource.kind == "filesystem" and " " in resource.mountpoint:
+                messages.append(f"{path}.group.{index}.mountpoint: haresources can't hold a space: choose another path")
             if resource.kind in ("daemon", "resource") and resource.agent.startswith("systemd:"):
                 messages.append(
                     f"{path}.group.{index}.agent: heartbeat has no class systemd; it has heartbeat, lsb, ocf"

@@ -12,7 +12,7 @@ from pydantic import Field
 from fenceline.model.declared_daemons import Options
 from fenceline.model.log_format import LogFormat
 from fenceline.model.stack import NO_QUORUM, OwnFiles, Quorum, StackModel
-from fenceline.model.strict import Name, Strict
+from fenceline.model.strict import Name, NodeName, Strict
 from fenceline.model.topology_view import TopologyView
 from fenceline.model.units import Duration
 from fenceline.stacks.keepalived.logs import LOG_FORMAT
@@ -102,13 +102,13 @@ class KeepalivedSettings(StackModel):
     sync_groups: dict[Name, tuple[Name, ...]] = Field(
         default_factory=dict, description="services that move together: if one fails, all of them move"
     )
-    priorities: dict[Name, int] = Field(
+    priorities: dict[NodeName, int] = Field(
         default_factory=dict,
         description=(
             "VRRP priority of each director, for all services; absent: 200, 190, ... in the order of the domain"
         ),
     )
-    states: dict[Name, Literal["MASTER", "BACKUP"]] = Field(
+    states: dict[NodeName, Literal["MASTER", "BACKUP"]] = Field(
         default_factory=dict, description="initial state of each director, for all services; absent: BACKUP"
     )
     extra: Extra = Extra()

@@ -14,7 +14,7 @@ from fenceline.model.declared_daemons import Options
 from fenceline.model.log_format import LogFormat
 from fenceline.model.stack import Quorum, StackModel
 from fenceline.model.storage import storage_kinds_in
-from fenceline.model.strict import Name, SingleLine, Strict
+from fenceline.model.strict import Name, NodeName, SingleLine, Strict
 from fenceline.model.topology_view import TopologyView
 from fenceline.model.units import Duration, MillisecondSetting, parse_duration
 from fenceline.stacks.pacemaker.logs import BEFORE_EXIT_STATUS, LOG_FORMAT, PACEMAKER_LOG
@@ -36,7 +36,7 @@ class Dlm(Strict):
 class Ping(Strict):
     """A ping clone on all members, and a location rule that keeps services off poorly connected nodes."""
 
-    hosts: tuple[Name, ...] = Field(
+    hosts: tuple[NodeName, ...] = Field(
         min_length=1, description="the machines to ping; 'client' is Fenceline's own address in the service network"
     )
     rule: Literal["must", "prefer", "relocate"] = Field(

@@ -101,9 +101,7 @@ class PacemakerStack(SessionStack):
         seed.add("/etc/fenceline/cib.xml", self._cib(), 0o600)
         for name, service in self.topology.services.items():
             seed_daemon(seed, self.topology, name)
-            seed.setup += [
-                f"mkdir -p {resource.mountpoint}" for resource in service.group if resource.kind == "filesystem"
-            ]
+            seed.setup += [f"mkdir -p {shlex.quote(resource.mountpoint)}" for resource in service.filesystems]
         if self.topology.cluster_mountpoints:
             dlm.seed_lock_manager(self.topology, seed)
         # Install the CIB only if there is none, so that a rebooted node keeps the cluster's later changes.

@@ -6,7 +6,7 @@ from typing import Literal
 
 from pydantic import Field
 
-from fenceline.model.strict import Name, RelativeGuestPath, Strict
+from fenceline.model.strict import Name, NodeName, RelativeGuestPath, Strict
 from fenceline.model.units import Duration, Size
 
 
@@ -47,7 +47,7 @@ class Multipath(Strict):
 class Iscsi(Strict):
     """An LIO target on a storage machine; every cluster node logs in at boot. The defaults are iscsid.conf's."""
 
-    target: Name
+    target: NodeName
     luns: tuple[Lun, ...] = Field(min_length=1)
     replacement_timeout: Duration = Field(120.0, description="how long I/O waits for a lost path before it fails")
     noop_interval: Duration = Field(5.0, description="iSCSI ping interval")

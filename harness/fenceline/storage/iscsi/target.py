@@ -29,7 +29,7 @@ def target_name(topology: Topology) -> str:
 
 def initiator_name(topology: Topology, node: str) -> str:
     """Return the iSCSI qualified name of the cluster node ``node``."""
-    return f"iqn.2026-01.io.fenceline:{topology.name}:{node}"
+    return f"iqn.2026-01.io.fenceline:{topology.name}:{node.replace('_', ':')}"  # RFC 3722 allows no "_"
 
 
 def portals(topology: Topology) -> list[str]:

@@ -6,7 +6,7 @@ from typing import Literal
 
 from pydantic import Field
 
-from fenceline.model.strict import Name, Strict
+from fenceline.model.strict import Name, NodeName, Strict
 from fenceline.model.units import DecisecondSetting, Duration, Size
 
 
@@ -21,7 +21,7 @@ class Export(Strict):
 class Nfs(Strict):
     """The kernel's NFS server on a storage machine. The cluster mounts an export on the node that runs its service."""
 
-    server: Name
+    server: NodeName
     exports: tuple[Export, ...] = Field(min_length=1)
     version: Literal["3", "4.1", "4.2"] = "4.2"
     hard: bool = Field(True, description="I/O waits while the server is down; otherwise it fails after timeo x retrans")

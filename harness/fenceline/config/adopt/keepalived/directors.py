@@ -9,7 +9,7 @@ from pathlib import PurePosixPath
 
 from fenceline.config.formats.blocks import Directive, parse_blocks
 from fenceline.config.formats.keepalived.vrrp import ADDRESS_BLOCKS, VrrpInstance
-from fenceline.config.formats.names import identifier, is_address
+from fenceline.config.formats.names import is_address
 from fenceline.config.source.source_config import BlockFile, SourceConfig
 
 
@@ -38,7 +38,7 @@ def directors_of(config: SourceConfig) -> list[Director]:
     """Return the directors. If the input has only one, a backup with the same settings is added."""
     files = [file for file in config.keepalived if any(True for _ in file.root.all("vrrp_instance"))]
     stems = [re.sub(r"[._-]?(keepalived|conf)[._-]?", "", PurePosixPath(file.source.name).name) for file in files]
-    names = [identifier((file.node or stem).split(".")[0], "") for file, stem in zip(files, stems, strict=True)]
+    names = [config.machine_name(file.node or stem, "") for file, stem in zip(files, stems, strict=True)]
     if len(set(names) - {"", "client"}) < max(2, len(names)) or any(name[0].isdigit() for name in names):
         names = [f"lb{number}" for number in range(1, max(2, len(files)) + 1)]
     directors = [Director(name, file) for name, file in zip(names, files, strict=False)]
