@@ -375,6 +375,16 @@ def pytest_runtestloop(session: pytest.Session) -> None:
     ):
         _check_host(session.config)
         _enter_user_namespace(session.config)
+        _move_private_files(session.config)
+
+
+def _move_private_files(config: pytest.Config) -> None:
+    """Convert the runs that earlier versions left, so that the folders which get new runs can be published."""
+    from fenceline.report.old_runs import make_all_publishable
+
+    make_all_publishable(project_of(config).runs.parent, TerminalWriter(config))
+    if option(config, "runs-dir"):
+        make_all_publishable(_runs_dir(config), TerminalWriter(config))
 
 
 def _check_host(config: pytest.Config) -> None:
@@ -430,9 +440,10 @@ def pytest_xdist_node_collection_finished(node: Any) -> None:
         _check_host(node.config)
         _enter_user_namespace(node.config)  # the workers end when this process is replaced
         _register_allure_bridge(node.config)
-        if _WORKERS not in node.config.stash and (reporter := node.config.pluginmanager.get_plugin("terminalreporter")):
+        if _WORKERS not in node.config.stash:  # the first worker with scenarios
             for line in _header(node.config):
-                reporter.write_line(line)
+                node.config.get_terminal_writer().line(line)
+            _move_private_files(node.config)
         _end_on_sigterm(node.config)
         node.nodemanager.EXIT_TIMEOUT = _WORKER_EXIT_TIMEOUT_S
         # execnet, which starts xdist's workers, has no public access to their processes

@@ -11,7 +11,7 @@ class Login(Strict):
     """An account that may create the schema or database ``fenceline``, and tables in it."""
 
     user: SingleLine = Field("", description="default: postgres for pgsql, fenceline for mysql, and none for redis")
-    password: SingleLine = Field("", repr=False, description="every run saves it with the topology: use a test's own")
+    password: SingleLine = Field("", repr=False, description="runs and reports mask it")
     database: SingleLine = Field("postgres", description="for pgsql")
     tls: bool = Field(False, description="clients require TLS, and accept any certificate")
 

@@ -19,9 +19,12 @@ from fenceline.config.source.tools import Tools
 from fenceline.core.errors import FencelineError
 from fenceline.core.interrupts import uninterrupted
 from fenceline.core.paths import confined, replace_file
+from fenceline.model.documents import read_text
+from fenceline.model.private_files import make_private_folder
 from fenceline.model.verdict import Verdict
 from fenceline.report.acceptance import LiveRun, Row, acceptance_page, count_errors, is_complete, read_row, summary
 from fenceline.report.start_problems import start_problems
+from fenceline.scenario.feature_reader import FeatureError, feature_text
 from fenceline.scenario.live_plan import read_skipped
 from fenceline.scenario.names import slug
 
@@ -133,13 +136,13 @@ def retry_with_changes(project: Path, folder: Path, options: Sequence[str], tool
     if not failed:
         return
     all_commands = dict.fromkeys(command for commands in failed.values() for command in commands)
-    cib = confined(project, "adopted/cib.xml").read_text(encoding="utf-8")
-    copy = folder / _CHANGED
+    cib = read_text(confined(project, "adopted/cib.xml"))
+    copy = make_private_folder(folder) / _CHANGED  # it has the configuration
     for name in ("adopted", "features", "topologies"):
         shutil.copytree(confined(project, name), copy / name, symlinks=True)
     shutil.copy(confined(project, "pytest.ini"), copy)
     replace_file(confined(copy, "adopted/cib.xml"), changed_cib(tools, cib, all_commands))
-    run_pytest(copy, [f"{FEATURE}::test_{slug(title)}" for title in failed], copy / RUNS, options)
+    run_pytest(copy, [f"{FEATURE}::test_{slug(title)}" for title in failed], folder / _CHANGED / RUNS, options)
 
 
 def run_pytest(project: Path, tests: Sequence[str], runs: Path, options: Sequence[str]) -> int:
@@ -175,8 +178,8 @@ def run_pytest(project: Path, tests: Sequence[str], runs: Path, options: Sequenc
 def count_scenarios(project: Path) -> int:
     """Return the number of scenarios in the project."""
     try:
-        text = confined(project, FEATURE).read_text(encoding="utf-8")
-    except OSError:
+        text = feature_text(confined(project, FEATURE))
+    except (OSError, FeatureError):
         return 0
     return sum(line.strip().startswith("Scenario:") for line in text.splitlines())
 

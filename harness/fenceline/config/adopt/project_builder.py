@@ -64,6 +64,7 @@ _GITIGNORE = """\
 /config/
 /adopted/
 /reports/
+/.fenceline/
 __pycache__/
 .pytest_cache/
 """
