@@ -56,6 +56,7 @@ nav:
       - reference/differences.md
       - reference/lint-rules.md
       - reference/topology.md
+      - reference/files.md
       - reference/shipped-topologies.md
       - reference/chaos-files.md
       - reference/configuration-input.md

@@ -48,7 +48,7 @@ def page() -> str:
     """Return the page as Markdown."""
     long, short = _Recorder(), _Recorder()
     add_options(cast(pytest.Parser, long))
-    add_short_options(cast(pytest.Parser, short))
+    add_short_options(cast(pytest.Parser, short), ["--help"])
     lines = [_INTRODUCTION, "| Option | Short name | Meaning |", "|---|---|---|"]
     for name, settings in sorted(long.options.items()):
         short_name = name.replace("--fenceline-", "--")

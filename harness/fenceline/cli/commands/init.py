@@ -13,6 +13,7 @@ from fenceline.core.distribution import DISTRIBUTION
 from fenceline.core.errors import FencelineError
 from fenceline.core.paths import confined
 from fenceline.core.places import command, documentation
+from fenceline.core.text import decode
 
 _TEMPLATES = Path(__file__).with_name("project")
 #: The template of each file of a project.
@@ -86,7 +87,7 @@ def _fill_in(text: str) -> str:
 
 def _has_pytest_settings(pyproject: Path) -> bool:
     try:
-        return "pytest" in tomllib.loads(pyproject.read_text(encoding="utf-8")).get("tool", {})
+        return "pytest" in tomllib.loads(decode(pyproject.read_bytes(), str(pyproject))).get("tool", {})
     except (FileNotFoundError, NotADirectoryError):
         return False
     except (OSError, ValueError) as error:
