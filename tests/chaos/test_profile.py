@@ -66,3 +66,20 @@ def test_an_unknown_profile_error_lists_the_known_ones():
 
 def test_the_expected_families_exist():
     assert {"network", "node", "storage", "fencing", "administration", "time"} <= set(families())
+
+
+@pytest.mark.parametrize("name", ["power.yml", "power.YAML"])
+def test_a_profile_with_another_suffix_hides_the_shipped_one(tmp_path, name):
+    (tmp_path / name).write_text("faults: {stun: 1}")
+    assert list(load_profile("power", [tmp_path]).weights()) == ["stun"]
+    assert list(load_profile(str(tmp_path / name)).weights()) == ["stun"]
+
+
+@pytest.mark.parametrize("name", ["profiles/power.yaml.txt", "profiles/Power.yaml", "profile/power.yaml"])
+def test_a_misnamed_profile_is_not_skipped_for_the_shipped_one(tmp_path, name):
+    (tmp_path / name).parent.mkdir()
+    (tmp_path / name).write_text("faults: {stun: 1}")
+    with pytest.raises(ProfileError, match="would be ignored"):
+        load_profile("power", [tmp_path / "profiles"])
+    (tmp_path / name).write_text("hosts: all")
+    assert load_profile("power", [tmp_path / "profiles"]).description

@@ -15,6 +15,7 @@ from __future__ import annotations
 
 import difflib
 import hashlib
+import re
 from collections.abc import Sequence
 from pathlib import Path
 from typing import Literal
@@ -23,9 +24,11 @@ from pydantic import Field, ValidationError, field_validator, model_validator
 from pydantic_core import to_json
 
 from fenceline.core.errors import FencelineError
+from fenceline.core.text import text_for_search
 from fenceline.faults import FAULTS
 from fenceline.faults.base import family_of
 from fenceline.model.documents import errors_text, read_mapping
+from fenceline.model.named_files import is_yaml, named_files, near_misses
 from fenceline.model.strict import Strict
 from fenceline.model.units import Duration
 
@@ -154,9 +157,20 @@ def check_weight(name: str, weight: float) -> None:
 
 def known_profiles(project_folders: Sequence[Path] = ()) -> dict[str, Path]:
     """Return the profile files by name. Those in ``project_folders`` override the shipped ones."""
-    return {
-        path.stem: path for folder in (SHIPPED, *reversed(project_folders)) for path in sorted(folder.glob("*.yaml"))
-    }
+    known: dict[str, Path] = {}
+    for folder in (SHIPPED, *reversed(project_folders)):
+        known |= named_files(folder, ProfileError)
+    return known
+
+
+def _refuse_near_misses(name: str, project_folders: Sequence[Path]) -> None:
+    """Raise ProfileError if the project has a profile that is evidently meant by ``name``, but would not be found."""
+    for path in near_misses(name, project_folders):
+        if re.search(r"(?m)^(families|faults)\s*:", text_for_search(path)):
+            raise ProfileError(
+                f"{path} would be ignored: to use it as the profile {name!r}, rename it to "
+                f"{project_folders[0] / name}.yaml. Otherwise give it a different name"
+            )
 
 
 def load_profile(name: str, project_folders: Sequence[Path] = ()) -> Profile:
@@ -166,8 +180,10 @@ def load_profile(name: str, project_folders: Sequence[Path] = ()) -> Profile:
         ProfileError: If it does not exist or is invalid.
     """
     path = Path(name)
-    if path.suffix not in (".yaml", ".yml") or not path.is_file():
+    if not is_yaml(path) or not path.is_file():
         known = known_profiles(project_folders)
+        if name not in known or known[name].parent == SHIPPED:
+            _refuse_near_misses(name, project_folders)
         if name not in known:
             similar = difflib.get_close_matches(name, list(known), 3, 0.5)
             raise ProfileError(

@@ -234,6 +234,22 @@ def test_accept_keeps_the_text_of_the_file(before):
     assert not baseline.accepts(replace(OUTAGE, violations=(replace(DOWN, seconds=61),)))
 
 
+@pytest.mark.parametrize("encoding", ["utf-8-sig", "utf-16", "cp1252"])
+def test_accept_keeps_the_name_the_encoding_and_the_line_ends(encoding):
+    before = f"# café\n{ENTRY}".replace("\n", "\r\n").encode(encoding)
+    Path("baseline.yml").write_bytes(before)
+    assert accept([OUTAGE]) == 0 and not Path("baseline.yaml").exists()
+    after, baseline = Path("baseline.yml").read_bytes(), load_baseline(Path("baseline.yml"), TODAY)
+    assert after.startswith(before) and "\n" not in after.decode(encoding).replace("\r\n", "")
+    assert baseline.accepts(OUTAGE) and [line for line, _ in baseline.entries] == [2, 7]
+
+
+def test_two_baselines_are_refused(capsys):
+    for name in ("baseline.yaml", "baseline.yml"):
+        Path(name).write_text(ENTRY)
+    assert accept([OUTAGE]) == 2 and "are both a baseline" in capsys.readouterr().err
+
+
 def test_accept_adds_only_the_new_harm_of_a_finding(capsys):
     Path("baseline.yaml").write_text(ENTRY)
     assert accept([MOUNT]) == accept([replace(MOUNT, violations=(TWICE, DOWN))]) == 0

@@ -5,6 +5,7 @@ See docs/reference/chaos-files.md.
 
 from __future__ import annotations
 
+import codecs
 from collections.abc import Iterable, Sequence, Set
 from dataclasses import dataclass
 from datetime import date
@@ -18,6 +19,7 @@ from fenceline.chaos.findings.finding import Finding, Violation
 from fenceline.chaos.migrations.baselines import BASELINE_ENTRIES, NOT_CONVERTED
 from fenceline.core.errors import FencelineError
 from fenceline.core.paths import plain_file, replace_file
+from fenceline.core.text import NotTextError, as_seen, decode, decode_unchecked
 from fenceline.judge.registry import INVARIANTS
 from fenceline.model.documents import errors_text, parse_yaml, regular_file
 from fenceline.model.stored_data import FormatError
@@ -37,7 +39,7 @@ class BaselineError(FencelineError):
 def _checked_reason(text: str) -> str:
     if not any(map(str.isalpha, text)):
         raise ValueError("say in words why the finding is accepted")
-    return single_line(" ".join(text.split()))
+    return single_line(" ".join(as_seen(text).split()))
 
 
 def _checked_invariant(name: str) -> str:
@@ -153,9 +155,9 @@ def add_entries(path: Path, entries: Iterable[Entry]) -> str:
     Raises:
         BaselineError: If the file is invalid or cannot be written. It is then unchanged.
     """
-    before, entries = _read(path) if plain_file(path).exists() else "", list(entries)
+    before, entries = _read(path) if plain_file(path).exists() else b"", list(entries)
     added = "\n".join(map(_entry_text, entries))
-    after = before + ("" if not before else "\n" if before.endswith("\n") else "\n\n") + added
+    after = _appended(before, added)
     expected = [*(entry for _, entry in _parse(before, path)), *entries]
     try:
         is_intact = [entry for _, entry in _parse(after, path)] == expected
@@ -178,19 +180,28 @@ def _entry_text(entry: Entry) -> str:
     return yaml.safe_dump([fields], sort_keys=False, allow_unicode=True, width=2**20)
 
 
-def _read(path: Path) -> str:
+def _appended(content: bytes, added: str) -> bytes:
+    """Return a file's ``content``, byte for byte, and then ``added`` with the same encoding and line ends."""
+    text = decode_unchecked(content)
+    added = ("" if not text else "\n" if text.endswith("\n") else "\n\n") + added
+    encoding = {codecs.BOM_UTF16_LE: "utf-16-le", codecs.BOM_UTF16_BE: "utf-16-be"}.get(content[:2], "utf-8")
+    return content + added.replace("\n", "\r\n" if "\r\n" in text else "\n").encode(encoding)
+
+
+def _read(path: Path) -> bytes:
     try:
-        return regular_file(path).read_bytes().decode()
-    except UnicodeDecodeError as error:
-        raise BaselineError(f"{path}: not a text: {error.reason}; save it as UTF-8") from error
+        return regular_file(path).read_bytes()
     except OSError as error:
         raise BaselineError(f"{path}: {error.strerror}; name the baseline with --baseline") from error
 
 
-def _parse(text: str, path: Path) -> tuple[tuple[int, Entry | InactiveEntry], ...]:
+def _parse(content: bytes, path: Path) -> tuple[tuple[int, Entry | InactiveEntry], ...]:
     try:
+        text = as_seen(decode(content, str(path)))
         raw = parse_yaml(text)  # This checks the document's size first.
         root = yaml.compose(text, yaml.SafeLoader)
+    except NotTextError as error:
+        raise BaselineError(error.message) from error
     except yaml.YAMLError as error:
         mark = getattr(error, "problem_mark", None)
         location = f":{mark.line + 1}" if mark else ""

@@ -55,7 +55,7 @@ def with_version_of_run(schedule: Document, file: Path) -> Document:
 
     That release gave the schedule its meaning, whichever one generated it.
     """
-    if FORMAT_KEY not in schedule and (file.name, (file.parent / "run.json").exists()) == ("schedule.yaml", True):
+    if FORMAT_KEY not in schedule and file.name == "schedule.yaml" and (file.parent / "run.json").exists():
         with suppress(OSError):
             topology = read_mapping(run_file(file.parent, "topology.yaml"), OSError, "a topology")
             return {FORMAT_KEY: 1 if is_topology_of_1_0(topology) else 2, **schedule}

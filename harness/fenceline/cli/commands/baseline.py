@@ -11,7 +11,7 @@ from pathlib import Path
 
 from pydantic import ValidationError
 
-from fenceline.chaos.findings.baseline import BASELINE_FILE, Baseline, Entry, add_entries, load_baseline
+from fenceline.chaos.findings.baseline import BASELINE_FILE, Baseline, BaselineError, Entry, add_entries, load_baseline
 from fenceline.chaos.findings.finding import (
     FINDINGS_FILE,
     Finding,
@@ -21,6 +21,7 @@ from fenceline.chaos.findings.finding import (
 )
 from fenceline.core.project import Project, current_project
 from fenceline.model.documents import errors_text
+from fenceline.model.named_files import is_yaml
 
 #: A new entry allows this multiple of the harm that was seen, because the times differ from seed to seed.
 _MARGIN = 1.5
@@ -31,13 +32,29 @@ def today() -> date:
     return datetime.now(UTC).date()
 
 
+def _default_file(project: Project) -> Path:
+    """Return the project's baseline, with whichever suffix it has. It may not exist yet.
+
+    Raises:
+        BaselineError: If there are two.
+    """
+    default = project.root / BASELINE_FILE
+    files = sorted(filter(is_yaml, project.root.glob(f"{default.stem}.*")))
+    files = [file for file in files if file.stem == default.stem]
+    if len(files) > 1:
+        raise BaselineError(
+            f"{files[0]} and {files[1].name} are both a baseline: merge them, or name one with --baseline"
+        )
+    return files[0] if files else default
+
+
 def project_baseline(project: Project, chosen: Path | None) -> Baseline:
     """Return the baseline in the file ``chosen``, or else the project's, which is empty if it has no file.
 
     Raises:
         BaselineError: If the file is invalid, or ``chosen`` does not exist.
     """
-    path = chosen or project.root / BASELINE_FILE
+    path = chosen or _default_file(project)
     return load_baseline(path, today()) if chosen or path.exists() else Baseline(path, today())
 
 
@@ -58,7 +75,7 @@ def accept(args: argparse.Namespace) -> int:
         FindingError, BaselineError: If any of them cannot be added. The baseline is then unchanged.
     """
     project = current_project()
-    path = args.baseline or project.root / BASELINE_FILE
+    path = args.baseline or _default_file(project)
     baseline = load_baseline(path, today()) if path.exists() else Baseline(path, today())
     if args.until is not None and args.until < baseline.today:
         raise FindingError(f"--until {args.until} is in the past: give {baseline.today} or a later date")

@@ -218,9 +218,10 @@ def checked_schedule(args: argparse.Namespace, project: Project) -> Schedule:
         FencelineError, TopologyError: See ``load_schedule_or_run``; also if it does not fit its topology.
     """
     from fenceline.chaos.schedule import check_schedule, topology_of
+    from fenceline.model.named_files import is_yaml
 
     schedule = load_schedule_or_run(args.schedule)
-    file = Path(args.schedule) if args.schedule.endswith((".yaml", ".yml")) else None
+    file = Path(args.schedule) if is_yaml(Path(args.schedule)) else None
     # Check the actions before the topology's key, which only says that something has changed.
     topology = topology_of(schedule.model_copy(update={"topology_key": None}), project.topologies)
     check_schedule(schedule, topology, args.schedule, file)
