@@ -6,14 +6,16 @@ a slash is a file on the nodes.
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+import contextlib
+from collections.abc import Iterator, Sequence
 from pathlib import Path
 from typing import Any
 
 import yaml
 
+from fenceline.model.described_settings import is_configuration, is_overwritten, only_describes, remedy
 from fenceline.model.documents import parse_yaml
-from fenceline.model.load import TopologyError, find_topology, merged, read_topology_file
+from fenceline.model.load import TopologyError, find_topology, load_with_overrides, merged, read_topology_file
 
 
 def varied_changes(
@@ -22,8 +24,10 @@ def varied_changes(
     """Return the ``changes`` of the topology ``name`` with ``settings`` added. Loading the result validates it.
 
     Raises:
-        TopologyError: If there is no such topology, or a setting is malformed or leads through a missing list item.
+        TopologyError: If there is no such topology, or a setting is malformed, leads through a missing list item, or
+            would not reach the cluster (see ``fenceline.model.described_settings``).
     """
+    original = changes
     for setting in settings:
         raw = merged(read_topology_file(find_topology(name, project_folders)), changes or {})
         path, has_value, text = setting.partition("=")
@@ -34,7 +38,45 @@ def varied_changes(
                 changes = merged(changes or {}, _patch(merged(raw, changes or {}), full_path, parse_yaml(text)))
         except (ValueError, yaml.YAMLError) as error:
             raise TopologyError(f"--set {path}: {error}") from error
+    if settings:
+        files = [setting.partition("=")[0] for setting in settings if setting.startswith("/")]
+        _require_effect(name, project_folders, original, changes, files)
     return changes
+
+
+def _require_effect(
+    name: str,
+    project_folders: Sequence[Path],
+    before: dict[str, Any] | None,
+    after: dict[str, Any] | None,
+    files: Sequence[str],
+) -> None:
+    """Raise ``TopologyError`` if a difference between two changes, or one of ``files``, would not reach the cluster."""
+    raw = read_topology_file(find_topology(name, project_folders))
+    old, new = (dict(_leaves(merged(raw, changes or {}))) for changes in (before, after))
+    paths = [path for path in new | old if old.get(path, ...) != new.get(path, ...) and is_configuration(path)]
+    topology = None
+    for changes in (after, before) if paths or files else ():  # either may be invalid, which the caller reports
+        with contextlib.suppress(TopologyError):
+            topology = topology or load_with_overrides(name, project_folders, changes, "the variation")
+    if topology is None:
+        return
+    problems = [f"{path} only describes it" for path in paths if only_describes(topology, path)]
+    problems += [f"that would replace {file}" for file in files if is_overwritten(topology, file)]
+    if problems:
+        raise TopologyError(
+            f"the variation would not change the cluster {name}: it runs your own configuration, and {problems[0]}: "
+            f"{remedy(topology)}"
+        )
+
+
+def _leaves(value: Any, path: str = "") -> Iterator[tuple[str, Any]]:
+    """Yield (path, value) for each setting at or below ``value``."""
+    if not (value and isinstance(value, dict | list)):
+        yield path, value
+        return
+    for key, item in value.items() if isinstance(value, dict) else enumerate(value):
+        yield from _leaves(item, f"{path}.{key}" if path else str(key))
 
 
 def _file_paths(raw: dict[str, Any], file: str) -> list[str]:

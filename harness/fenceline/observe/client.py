@@ -62,6 +62,8 @@ _RENEWAL_TIMEOUT_S = 0.050
 _SUDDEN_KINDS = frozenset({"fault.injected", "power.off", "power.paused", "link.down"})
 _SAME_INSTANT_NS = 100_000  # such events share one probe if they are this close together
 _RESET_ON_CLOSE = struct.pack("ii", 1, 0)  # SO_LINGER, 0 s: close sends RST and leaves nothing in TIME_WAIT
+#: The result of a TCP probe. PostgreSQL would log each connection that is reset.
+_CONNECTED = Answer(True, farewell=b"")
 
 #: Creates a socket of an address family.
 SocketFactory = Callable[[int], socket.socket]
@@ -426,7 +428,8 @@ class ClientObserver(TimedObserver):
         probe.connect_ns = self._log.clock.now_ns() - probe.sent_ns
         self._refused.discard(probe.target)
         if probe.dialogue is None:  # a TCP probe only connects
-            self._finish(probe, Answer(True), self._login_after_connecting(probe.target))
+            hang_up(probe.socket, _CONNECTED)
+            self._finish(probe, _CONNECTED, self._login_after_connecting(probe.target))
             return
         if probe.dialogue.opening:
             # far smaller than the empty send buffer, so it is sent completely

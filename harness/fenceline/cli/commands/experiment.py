@@ -163,9 +163,11 @@ def _run_scenario(
     arms = [[], variation] if variation and not args.bisect else [variation]
     interrupt_on_termination()
     for number in range(seeds):
-        for options in arms:
+        pair: list[Outcome] = []
+        for options in reversed(arms):  # the variation first, because it may be refused
             options = [*common, *options, f"--fenceline-seed={trial_seed(0, number + 1)}"]
             outcome = run_scenario(args.schedule, options, folder)
             if not (outcome.folder or outcomes):
-                raise chaos.ChaosError(f"{outcome.reason}: name one, as FILE::TEST")
-            outcomes.append(outcome)
+                raise chaos.ChaosError(f"{outcome.reason}: see its messages above, or name one, as FILE::TEST")
+            pair.insert(0, outcome)
+        outcomes += pair

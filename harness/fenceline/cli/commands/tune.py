@@ -23,6 +23,7 @@ from fenceline.core.clock import HOST_CLOCK
 from fenceline.core.paths import confined, replace_file
 from fenceline.core.project import Project, current_project
 from fenceline.machines.drivers import repeatable_driver
+from fenceline.model.described_settings import remedy
 from fenceline.model.load import load_topology, name_for_schedules
 from fenceline.model.topology import Topology
 
@@ -64,10 +65,10 @@ def tune(args: argparse.Namespace) -> int:
 def _tuning(args: argparse.Namespace, project: Project) -> Tuning:
     """Return the tuning that ``args`` ask for. Every mistake in them is reported here, before anything runs."""
     topology = load_topology(args.topology, project.topologies)
-    if topology.is_blank or topology.stack.runs_own_configuration:
+    if topology.stack.runs_own_configuration:
         raise TuningError(
             f"{args.topology} runs your own configuration files, which tune does not edit: describe the cluster by a "
-            "topology's settings, or try one change with `fenceline chaos replay --file`"
+            f"topology's settings, or {remedy(topology)}"
         )
     if not args.vary and not topology.stack.with_timeout(60):
         raise TuningError(f"the timeouts of the stack {topology.stack.kind} are not known: name some with --vary")

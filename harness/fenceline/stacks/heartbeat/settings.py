@@ -33,6 +33,8 @@ class HeartbeatSettings(StackModel):
     base_units: ClassVar[tuple[str, ...]] = ("heartbeat",)
     first_process: ClassVar[str] = "heartbeat"
     log_format: ClassVar[LogFormat] = LOG_FORMAT
+    #: See ``GeneratesFiles``.
+    generated_files: ClassVar[Mapping[str, str]] = {"ha.cf": r"stack\.(?!auth|kind)\w+", "authkeys": r"stack\.auth"}
 
     kind: Literal["heartbeat"]
     keepalive: Duration = Field(1.0, ge=0.05, description="time between two heartbeats")

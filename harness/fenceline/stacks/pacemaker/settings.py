@@ -64,6 +64,12 @@ class PacemakerSettings(StackModel):
     """The ``stack`` section for Pacemaker and Corosync, and the values that derive from it."""
 
     is_default: ClassVar[bool] = True
+    #: See ``GeneratesFiles``.
+    generated_files: ClassVar[Mapping[str, str]] = {
+        "corosync.conf": r"stack\.(token|consensus|join|secauth|quorum\.(?!without_quorum)\w+)|nodes\.[^.]+\.votes",
+        "dlm.conf": r"stack\.dlm",
+        "sbd": r"fencing\.sbd",
+    }
     #: "service switch": a service can be turned off and on. "configuration": cluster properties can be set.
     abilities: ClassVar[frozenset[str]] = frozenset(
         {

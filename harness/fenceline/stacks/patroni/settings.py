@@ -27,6 +27,8 @@ class PatroniSettings(ReplicatingStackModel):
     """The keys under ``stack`` for Patroni."""
 
     application: ClassVar[str] = "postgresql-patroni"
+    #: See ``GeneratesFiles``.
+    generated_files: ClassVar[Mapping[str, str]] = {"config.yml": r"stack\.(?!kind|members_key|etcd_api)\w+"}
     abilities: ClassVar[frozenset[str]] = frozenset({"move", "quorum", "restart"})
     known_daemons: ClassVar[Mapping[str, str]] = {"patroni": "patroni", "etcd": "etcd"}
     base_units: ClassVar[tuple[str, ...]] = ("etcd", "patroni")

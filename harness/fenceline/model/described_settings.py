@@ -1,0 +1,80 @@
+"""The settings that only describe a cluster which runs the user's own configuration.
+
+Such a cluster is built by the user's playbook (``provision``), or from the user's files (``stack.config``). Its
+topology says what the judge expects of it, and a change of ``stack.token`` there does not reach corosync.conf.
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Mapping
+from pathlib import Path
+from typing import Protocol, runtime_checkable
+
+from fenceline.model.topology import Topology
+
+#: The sections with the cluster's configuration. In them, a setting only describes unless a pattern below has it.
+_CONFIGURATION = r"stack|fencing|services|storage\.drbd|storage\.nfs|nodes\.[^.]+\.votes"
+_RESOURCE = r"services\.[^.]+\.group\.\d+"
+#: What Fenceline provides for every cluster: hardware, clients, and the expectations of the judge.
+_ALWAYS_APPLIED = (
+    r"stack\.(config|expected_down|quorum\.stop_within|units|leader|ready|cold_start)",
+    r"fencing\.(pdus|bmc_supply|cut_time)",
+    r"services\.[^.]+\.(failover_budget|guarantees|client|endpoints)",
+    rf"{_RESOURCE}\.(probe|probe_port|probe_interval|client_port|other_ports|login|writable|records)",
+    r"storage\.drbd\.\d+\.(name|size)",
+    r"storage\.nfs\.(server|exports)",
+)
+#: What Fenceline installs around the user's files, and a playbook installs itself.
+_APPLIED_WITH_FILES = (
+    r"stack\.start",
+    rf"{_RESOURCE}\.(files|setup|prepare|packages|local_disk|sync|document_root|grace|real_servers)",
+    r"storage\.drbd\.\d+\.(?!monitor)\w+",
+)
+#: A playbook runs after the image's files are in place, and writes the configuration and the state over them.
+_PLAYBOOKS_FILES = r"/etc/(?!sysctl\.d/|modprobe\.d/|systemd/|udev/|security/)|/var/lib/"
+
+
+@runtime_checkable
+class GeneratesFiles(Protocol):
+    """A stack that generates some files from the topology, unless ``stack.config`` has one of that name."""
+
+    @property
+    def generated_files(self) -> Mapping[str, str]:
+        """{the name of such a file: a pattern for the paths of the settings that go into it}."""
+
+
+def is_configuration(path: str) -> bool:
+    """Return whether the setting at ``path``, such as stack.token, may be one that only describes."""
+    return _is_below(path, [_CONFIGURATION]) and not _is_below(path, _ALWAYS_APPLIED)
+
+
+def only_describes(topology: Topology, path: str) -> bool:
+    """Return whether a change of the setting at ``path`` leaves the cluster of ``topology`` as it is."""
+    if not (topology.stack.runs_own_configuration and is_configuration(path)):
+        return False
+    if topology.stack.config_folder is None:
+        return True
+    own_names = {file.name for file in Path(topology.stack.config_folder).rglob("*")}
+    generated = topology.stack.generated_files if isinstance(topology.stack, GeneratesFiles) else {}
+    applied = [pattern for name, pattern in generated.items() if name not in own_names]
+    return not _is_below(path, [*_APPLIED_WITH_FILES, *applied])
+
+
+def is_overwritten(topology: Topology, file: str) -> bool:
+    """Return whether the user's own configuration replaces the ``file`` that the topology gives to the nodes."""
+    if topology.stack.config_folder is None:
+        return topology.stack.provisioned and bool(re.match(_PLAYBOOKS_FILES, file))
+    folder = Path(topology.stack.config_folder)
+    roots = [folder / "files", *folder.glob("nodes/*/files")]
+    return (folder / Path(file).name).is_file() or any((root / file.lstrip("/")).is_file() for root in roots)
+
+
+def remedy(topology: Topology) -> str:
+    """Return how to try a change of the configuration of ``topology``, which runs the user's own."""
+    place = topology.provision.program if topology.provision else f"the files in {topology.stack.config_folder}"
+    return f"make the change in {place}, and run again"
+
+
+def _is_below(path: str, patterns: tuple[str, ...] | list[str]) -> bool:
+    return any(re.match(rf"(?:{pattern})(\.|$)", path) for pattern in patterns)
