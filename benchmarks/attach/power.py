@@ -78,8 +78,11 @@ def wrong_bmc(folder: Path) -> Checks:
             site.on_node(node, _EDIT_NODE_LIST)
         site.on_node("rs-01", _REMOVE_MEMBER)
         run(*site.on_controller(FENCELINE, "attach", "root@rs-01", "root@rs-02", "--into", str(site.project)))
+        site.vouch()
         address = bmc_address(site.topology, _BYSTANDER)
         site.on_node("rs-01", f"crm_resource --resource fence-rs-02 -p ip -v {address}; crm_resource --wait")
+        yield "a changed address is refused", _verdict(site, "refused", _CUT) == "none" and _reaches(site, 0, True)
+        site.vouch()  # without checking, as a user might
         yield "a power cut is FAIL", _verdict(site, "cut", _CUT) == "FAIL"
         yield "the bystander is on again", _reaches(site, 1, True)
         with subprocess.Popen(site.live_command("killed", _CUT), cwd=site.project, start_new_session=True) as process:

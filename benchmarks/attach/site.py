@@ -22,6 +22,7 @@ from fenceline.model.topology import Topology
 FENCELINE = str(Path(sys.executable).with_name("fenceline"))
 _TIMEOUT_S = 900
 _FEATURE = "features/live.feature"
+_VOUCH = Path(__file__).with_name("vouch.py")
 
 
 def run(*command: str | Path, cwd: Path | None = None, timeout_s: float = _TIMEOUT_S) -> str:
@@ -71,6 +72,12 @@ class Site:
         members = [f"{user}@{node}" for node in self.topology.cluster_nodes]
         budget = f"--budget={self.topology.services[self.service].failover_budget:g}"
         run(*self.on_controller(FENCELINE, "attach", *members, budget, "--into", str(self.project), *options))
+        self.vouch()
+
+    def vouch(self) -> None:
+        """Vouch for the cluster's fence devices as they are now."""
+        if self.topology.fencing.method != "none":
+            print(run(*self.on_controller(sys.executable, "-P", str(_VOUCH)), cwd=self.project), end="", flush=True)
 
     @contextlib.contextmanager
     def edited(self, name: str = settings.FILE) -> Iterator[dict[str, Any]]:

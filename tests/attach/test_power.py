@@ -83,8 +83,11 @@ def cluster(web, tmp_path, monkeypatch):
         "fence_ipmilan": f'eval "$(cat)"; cd {tmp_path}\n'
         "case $action in on) rm -f $ip ;; off) touch $ip ;; *) [ ! -e $ip ] || exit 2 ;; esac",
         "ipmitool": "",
+        "python3": "grep -qx ip=10.0.0.1 && echo $UUID1 || echo $UUID2",  # asks a BMC for its UUID
     }
-    for name, node in cluster.nodes.items():
+    for number, (name, node) in enumerate(cluster.nodes.items(), 1):
+        monkeypatch.setenv(f"UUID{number}", f"4c4c4544-0044-3610-8052-b{number}c04f4e3132")
+        stubs["cat"] = f'case "$1" in *product_uuid) echo $UUID{number} ;; *) exec /bin/cat "$@" ;; esac'
         node.session, node.agent = StubSession(name, tmp_path, stubs), MagicMock()
         node.session.relay = SimpleNamespace(server_address="10.1.0.1", boot="1")
         node.agent.isolated_since_ns = None
@@ -105,8 +108,8 @@ def test_a_dry_run_names_the_devices_and_runs_none(cluster, tmp_path, monkeypatc
     (tmp_path / FILE).write_text(settings().model_dump_json())
     monkeypatch.setattr(live_pool, "AttachedCluster", lambda *_: cluster)
     targets = live_pool.LivePool(Project.of(tmp_path, []), Progress(print)).describe_targets()
-    assert all(text in targets for text in ("root@node22", "ip=10.0.0.2", "nginx"))
-    assert not any("fence_" in line for node in cluster.nodes.values() for line in node.session.commands)
+    assert all(text in targets for text in ("root@node22", "ip=10.0.0.2): proved", "nginx"))
+    assert not any(line.startswith("fence_") for node in cluster.nodes.values() for line in node.session.commands)
 
 
 def test_a_cut_that_misses_its_node_is_undone_stops_the_run_and_fails(cluster, tmp_path):

@@ -41,6 +41,7 @@ def check_suite(site: Site, only: str | None) -> Checks:
     before, logins = clusters.state(site), clusters.production_logins(site)
     yield "that login was noticed", logins == 1
     print(run(*attach, *clusters.DESTINATIONS), flush=True)
+    site.vouch()
     accept = site.on_controller(FENCELINE, "acceptance", "--live", "--yes", *(["--only", only] if only else []))
     subprocess.run(accept, cwd=site.project, timeout=_SUITE_TIMEOUT_S, check=False)
     changes = list(difflib.unified_diff(before, clusters.state(site), lineterm=""))

@@ -11,9 +11,10 @@ from pathlib import Path
 from fenceline.core.errors import HostError
 from fenceline.core.masking import KnownSecrets, Secrets
 from fenceline.core.project import ADOPTION_FOLDER
+from fenceline.model.private_files import make_store
 
 #: The log's path in a project.
-FILE = "reports/audit.log"
+FILE = ".fenceline/private/audit.log"
 #: Longer input is a program, and is logged by its hash.
 _MAX_INPUT_LENGTH = 3000
 
@@ -56,7 +57,7 @@ class AuditLog:
                 self.entries.append(entry)
                 return
             try:
-                self.path.parent.mkdir(parents=True, exist_ok=True)
+                make_store(self.path.parent)
                 flags = os.O_WRONLY | os.O_APPEND | os.O_CREAT | os.O_NOFOLLOW
                 with open(os.open(self.path, flags, 0o600), "w", encoding="utf-8") as file:
                     file.write(entry)

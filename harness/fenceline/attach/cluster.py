@@ -17,6 +17,7 @@ from fenceline.attach.backend.shaper import NodeShaper
 from fenceline.attach.backend.undo import AgentUndo
 from fenceline.attach.cleanup import NodeJournal, abort_marker
 from fenceline.attach.device_checks import shared_device_problems, wrong_bmc_problems
+from fenceline.attach.device_proof import DeviceProver, DeviceStatus, UnprovedDevices, require_proved
 from fenceline.attach.identity import require_one_cluster, require_outsiders
 from fenceline.attach.machine import AttachedMachine
 from fenceline.attach.manual_steps import Rejoiner, StackStarter
@@ -59,6 +60,7 @@ class AttachedCluster(Cluster):
 
     Attributes:
         nodes: The members. Unlike ``machines``, this has their full interface.
+        device_statuses: Why each fence device may be used, once ``require_ready`` has passed.
         failed_undos: A message for each node on which ``down`` had to leave a fault.
     """
 
@@ -112,7 +114,8 @@ class AttachedCluster(Cluster):
         self.client = LiveClient(topology, settings, log, self._loop)
         self._starter, self._rejoiner = StackStarter(self.nodes, log), Rejoiner(self.nodes, topology, settings, log)
         self._has_agents, self._next_report_s = False, 0.0
-        self._power_levels: dict[str, list[list[FenceDevice]]] | None = None
+        self._known_devices: object = None  # those that have passed all checks
+        self.device_statuses: list[DeviceStatus] = []
         self._device_entries: dict[int, tuple[PowerSwitch, FenceDevice]] = {}
         log.wait_for_evidence = self._wait_for_evidence
         log.secrets = audit.secrets
@@ -143,11 +146,14 @@ class AttachedCluster(Cluster):
 
         Raises:
             AttachError: If the cluster is another one, is unhealthy or in maintenance, or cannot fence.
+            UnprovedDevices: If a fence device may switch another machine than its node.
         """
         try:
             problems = self.attached_stack.read_configuration() or self._choose_switches()
             problems = problems or (self._fencing_problems() if queries_devices else [])
             problems = problems or self._health_problems()
+        except UnprovedDevices:
+            raise
         except FencelineError as error:
             problems = [error.message]
         if problems:
@@ -156,16 +162,35 @@ class AttachedCluster(Cluster):
     def _choose_switches(self) -> list[str]:
         """Give each node its power switches, and return why they must not be used."""
         levels = {name: self.attached_stack.power_levels(name) for name in self.nodes}
-        if self._power_levels is not None:  # the user has agreed to those, and the journal has them
-            return [] if levels == self._power_levels else ["its fence devices were changed during the run"]
+        possible = {name: list(self.attached_stack.fence_devices(name)) for name in self.nodes}
+        if self._known_devices is not None:  # the user has agreed to those, and the journal has them
+            return (
+                [] if (levels, possible) == self._known_devices else ["its fence devices were changed during the run"]
+            )
         for name, node in self.nodes.items():
             power = node.settings.power
             node.switches = [PowerSwitch.on_controller(name, power, self._audit)] if power else []
             node.switches += [PowerSwitch(name, level, self._reachable_sessions, self._audit) for level in levels[name]]
         problems = shared_device_problems({name: node.devices for name, node in self.nodes.items()})
         problems += [text for node in self.nodes.values() for text in wrong_bmc_problems(node.session, node.devices)]
-        self._power_levels = None if problems else levels
+        if not problems:
+            self._prove_devices(possible)
+            self._known_devices = levels, possible
         return problems
+
+    def _prove_devices(self, possible: dict[str, list[FenceDevice]]) -> None:
+        """Check the devices that Fenceline may run, and the ``possible`` ones, which only the cluster may."""
+        prover = DeviceProver(self.settings, {name: node.session for name, node in self.nodes.items()}, self._audit)
+        statuses = []
+        for name, node in self.nodes.items():
+            seen = []
+            for switch in [*node.switches, PowerSwitch(name, possible[name], self._reachable_sessions, self._audit)]:
+                for device in switch.devices:
+                    if device not in seen:
+                        seen.append(device)
+                        statuses.append(prover.status(name, switch, device))
+        require_proved(statuses)
+        self.device_statuses = statuses
 
     def _fencing_problems(self) -> list[str]:
         """Return a problem unless every fence device is on. Raise ``MachineError`` if one does not answer."""

@@ -84,13 +84,18 @@ class PowerSwitch:
         for device in self.devices:
             self._run(device, "on" if on else "off")
 
-    def _input(self, device: FenceDevice, action: str, peer: RelaySession | None) -> str:
-        parameters = {name: self._value(name, value) for name, value in device.parameters.items()} | {"action": action}
+    def parameters(self, device: FenceDevice, peer: RelaySession | None) -> dict[str, str]:
+        """Return the parameters of ``device`` with their real values, as ``peer`` or else the controller has them."""
+        parameters = {name: self._value(name, value) for name, value in device.parameters.items()}
         for name, path in device.secret_files.items():
             if peer is None or not (result := peer.run(["cat", path], check=False)).ok:
                 raise MachineError(f"{path} cannot be read: run `cibsecret sync`")
             parameters[name] = result.out.partition("\n")[0].rstrip()
             self._audit.add_secret(parameters[name])
+        return parameters
+
+    def _input(self, device: FenceDevice, action: str, peer: RelaySession | None) -> str:
+        parameters = self.parameters(device, peer) | {"action": action}
         return "".join(f"{name}={one_line(value)}\n" for name, value in parameters.items())
 
     def _runners(self, may_use_node: bool) -> Sequence[RelaySession | None]:

@@ -76,6 +76,11 @@ class AttachedNode(Host):
     power: PowerAgent | None = Field(
         None, description="default: the cluster's own fence device for the node, run on another member"
     )
+    vouched_devices: list[SingleLine] = Field(
+        default_factory=list,
+        description="the fence devices that you have checked to switch this node and no other machine, as the dry run "
+        "prints them; an entry lapses when its device's address or plug changes",
+    )
 
 
 class AttachedService(Strict):

@@ -33,7 +33,7 @@ _OPEN_SESSION, _RAKP1, _RAKP3 = 0x10, 0x12, 0x14  # payload types of the login h
 _HANDSHAKE = {_OPEN_SESSION, _RAKP1, _RAKP3}
 _CHASSIS, _APPLICATION = 0, 6  # network functions (netfn)
 _STATUS, _CONTROL, _IDENTIFY = 1, 2, 4  # chassis commands
-_GET_DEVICE_ID, _SET_PRIVILEGE, _CLOSE_SESSION = 0x01, 0x3B, 0x3C  # application commands
+_GET_DEVICE_ID, _GET_SYSTEM_GUID, _SET_PRIVILEGE, _CLOSE_SESSION = 0x01, 0x37, 0x3B, 0x3C  # application commands
 _ADMINISTRATOR = 4  # a privilege level
 _ACTIONS = {0: "off", 1: "on", 2: "cycle", 3: "reset"}  # by the argument of the chassis control command
 OK, NOT_IN_THIS_STATE, FAILED = 0x00, 0xD5, 0xFF  # completion codes
@@ -199,6 +199,8 @@ class Endpoint(Bmc):
                 self._request(action, client, answer)
         elif netfn == _CHASSIS and command == _IDENTIFY:
             self._request("identify", client, answer)
+        elif netfn == _APPLICATION and command == _GET_SYSTEM_GUID:
+            session.answer(header, OK, list(self.uuid.bytes[::-1]))  # least significant byte first
         elif netfn == _APPLICATION and command == _GET_DEVICE_ID:
             session.answer(
                 header,

@@ -63,10 +63,12 @@ class LivePool(ClusterPool):
 
     def describe_targets(self) -> str:
         """Return lines that name the machines, fence devices and applications that faults may hit."""
-        lines = []
-        for name, node in self._connected().nodes.items():
+        cluster, lines = self._connected(), []
+        for name, node in cluster.nodes.items():
             lines.append(f"{name}: {node.settings.ssh} at {node.session.relay.server_address}")
-            lines += [f"  fence device: {device}" for device in node.devices] or ["  power: SysRq b"]
+            lines += [f"  fence device: {status}" for status in cluster.device_statuses if status.node == name]
+            if not node.devices:
+                lines.append("  power: SysRq b")
         lines += [f"{name}: process {each.process}" for name, each in self._settings.services.items() if each.process]
         return "\n    ".join(map(one_line, (f"the targets in {self.cluster_name}:", *lines)))
 

@@ -84,6 +84,9 @@ class AttachedStack(Stack, Protocol):
     def power_levels(self, node: str) -> list[list[FenceDevice]]:
         """Return each set of enabled devices with which the cluster switches ``node``, the preferred one first."""
 
+    def fence_devices(self, node: str) -> list[FenceDevice]:
+        """Return every device with which the cluster might switch ``node``, also if Fenceline could not run it."""
+
     def start_script(self, daemon: str = "") -> str | None:
         """Return a shell script that starts ``daemon``, or the cluster software, if it is down. None if unknown."""
 

@@ -33,6 +33,7 @@ def attach(args: argparse.Namespace) -> int:
     from fenceline.config.source.input_files import classify_sources
     from fenceline.config.source.tools import find_tools
     from fenceline.core.masking import masked_errors
+    from fenceline.model.private_files import make_store
 
     for destination in filter(None, [*args.members, args.probe_from]):
         if not re.fullmatch(settings.DESTINATION_PATTERN, destination):
@@ -55,6 +56,7 @@ def attach(args: argparse.Namespace) -> int:
     project.files |= {settings.FILE: (text, 0o644), audit.FILE: ("".join(log.entries), 0o600)}
     folder = Path(args.into) if args.into else default_folder(project.topology.name)
     project.write(folder)
+    make_store((folder / audit.FILE).parent)
     print_adoption(project, folder)
     written = settings.load_settings(folder)
     for name, service in written.services.items():

@@ -97,6 +97,9 @@ class AttachedKeepalived(SessionStack):
     def power_levels(self, node: str) -> list[list[FenceDevice]]:
         return []
 
+    def fence_devices(self, node: str) -> list[FenceDevice]:
+        return []
+
     def start_script(self, daemon: str = "") -> str | None:
         if daemon in ("", "keepalived"):
             return start_units_script(["keepalived"])

@@ -18,7 +18,7 @@ from fenceline.model import booleans
 from fenceline.model.topology import Topology
 from fenceline.stacks.attached import Change, FenceDevice, Site, start_units_script
 from fenceline.stacks.pacemaker import crm_mon, marked_changes
-from fenceline.stacks.pacemaker.fence_devices import enabled_devices, power_levels
+from fenceline.stacks.pacemaker.fence_devices import enabled_devices, possible_devices, power_levels
 from fenceline.stacks.pacemaker.logs import COROSYNC_LOG, PACEMAKER_LOG
 from fenceline.stacks.pacemaker.marked_changes import MarkedOption
 from fenceline.stacks.pacemaker.settings import settings_of
@@ -188,6 +188,9 @@ class AttachedPacemaker(PacemakerStack):
 
     def power_levels(self, node: str) -> list[list[FenceDevice]]:
         return power_levels(self._configuration, self._names[node])
+
+    def fence_devices(self, node: str) -> list[FenceDevice]:
+        return possible_devices(self._configuration, self._names[node])
 
     def start_script(self, daemon: str = "") -> str:
         return start_units_script(self.topology.stack.member_units(self.topology))

@@ -9,6 +9,11 @@ from fenceline.stacks.attached import FenceDevice
 
 #: Fence agents that cannot switch a machine off and on.
 _NO_POWER_AGENT = re.compile(r"fence_(sbd|watchdog|kdump|scsi|mpath|heuristics_ping|dummy|manual|ack_manual|legacy)")
+#: Agents and cluster-glue plug-ins that have no address or plug by which they could switch a wrong machine.
+_HARMLESS_AGENT = re.compile(
+    r"fence_(sbd|watchdog|kdump|scsi|mpath|heuristics_ping|dummy|manual|ack_manual)"
+    r"|external/(sbd|kdumpcheck)|meatware|null|suicide"
+)
 #: Agents whose device belongs to one machine, whatever plug they are asked for.
 _BMC_AGENT = re.compile(r"fence_(ipmi|ilo|idrac|drac|imm|redfish|amt|irmc|rsb)")
 #: cibsecret(8) puts this value into the CIB, and the real one into a file on each member.
@@ -75,15 +80,59 @@ def _device_for(member: str, primitive: ET.Element, is_only_device: bool) -> Fen
     """Return the stonith resource ``primitive`` for ``member``, or None unless it is certainly meant for that."""
     device, agent = primitive.get("id", ""), primitive.get("type", "")
     values = {pair.get("name", ""): pair.get("value", "") for pair in primitive.iterfind("instance_attributes/nvpair")}
-    plugs = dict(re.findall(r"([^\s;:=]+)[:=]([^\s;]+)", values.get("pcmk_host_map", "")))
-    hosts = re.findall(r"[^\s,;]+", values.get("pcmk_host_list", "")) or list(plugs)
+    hosts = _hosts(values) or list(_plugs(values))
     if member not in hosts and (hosts or not is_only_device or _BMC_AGENT.match(agent)):
         return None
     if _BMC_AGENT.match(agent) and len(hosts) > 1:
         return None
+    return _device(member, device, agent, values)
+
+
+def _hosts(values: dict[str, str]) -> list[str]:
+    return re.findall(r"[^\s,;]+", values.get("pcmk_host_list", ""))
+
+
+def _plugs(values: dict[str, str]) -> dict[str, str]:
+    return dict(re.findall(r"([^\s;:=]+)[:=]([^\s;]+)", values.get("pcmk_host_map", "")))
+
+
+def possible_devices(configuration: ET.Element, member: str) -> list[FenceDevice]:
+    """Return the devices that the cluster might use to switch ``member``. In doubt, a device is among them."""
+    by_id = {element.get("id"): element for element in configuration.iterfind(".//*[@id]")}
+    levels = [level for level in configuration.iterfind("fencing-topology/*") if level.get("target") == member]
+    in_levels = {name for level in levels for name in re.findall(r"[^,\s]+", level.get("devices", ""))}
+    devices = []
+    for primitive in configuration.iterfind("resources//primitive"):
+        name, template = primitive.get("id", ""), by_id.get(primitive.get("template"), primitive)
+        agent = template.get("type", "")
+        if template.get("class") != "stonith" or _HARMLESS_AGENT.fullmatch(agent):
+            continue
+        is_stopped = _values(by_id, [primitive], "meta_attributes").get("target-role", "").lower() == "stopped"
+        if is_stopped or (levels and name not in in_levels):
+            continue
+        values = _values(by_id, [primitive, template], "instance_attributes")
+        hosts = [*_hosts(values), *_plugs(values)]
+        if values.get("pcmk_host_check") in ("none", "status"):  # the lists are not consulted
+            hosts = []
+        if not hosts or member.lower() in map(str.lower, hosts):
+            devices.append(_device(member, name, agent, values))
+    return devices
+
+
+def _values(by_id: dict[str | None, ET.Element], owners: list[ET.Element], tag: str) -> dict[str, str]:
+    """Return the attributes in the sets ``tag`` of ``owners``. A name with several values has all, joined by spaces."""
+    values: dict[str, list[str]] = {}
+    for attributes in (each for owner in owners for each in owner.iterfind(tag)):
+        for reference in by_id.get(attributes.get("id-ref"), attributes).iterfind("nvpair"):
+            pair = by_id.get(reference.get("id-ref"), reference)
+            values.setdefault(reference.get("name") or pair.get("name", ""), []).append(pair.get("value", ""))
+    return {name: " ".join(dict.fromkeys(each)) for name, each in values.items()}
+
+
+def _device(member: str, device: str, agent: str, values: dict[str, str]) -> FenceDevice:
     plug_parameter = values.get("pcmk_host_argument", "plug")
     if plug_parameter != "none" and not values.keys() & {"plug", "port"}:
-        values[plug_parameter] = plugs.get(member, member)
+        values[plug_parameter] = _plugs(values).get(member, member)
     parameters = {
         name: value
         for name, value in values.items()
