@@ -23,7 +23,7 @@ from fenceline.judge.declarations import check, observable_result
 from fenceline.judge.registry import INVARIANTS
 from fenceline.judge.timeline.history import History
 from fenceline.judge.verdict import load_run
-from fenceline.model.documents import regular_file
+from fenceline.model.documents import read_text
 from fenceline.model.event import Expectation, Step
 from fenceline.model.verdict import Verdict
 from fenceline.replay.saved_run import NotReplayableError, differences, load_saved
@@ -101,7 +101,7 @@ def _settings(args: argparse.Namespace) -> list[str]:
         if not (path.startswith("/") and source):
             raise chaos.ChaosError(f"--file {assignment}: write PATH=FILE, such as /etc/app.conf=new.conf")
         try:
-            settings.append(f"{path}={json.dumps(regular_file(Path(source)).read_text(), ensure_ascii=False)}")
+            settings.append(f"{path}={json.dumps(read_text(Path(source)), ensure_ascii=False)}")
         except (OSError, ValueError) as error:
             raise chaos.ChaosError(f"--file {source}: not a readable text: {error}") from error
     return settings
