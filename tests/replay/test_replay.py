@@ -7,6 +7,7 @@ import re
 from types import SimpleNamespace
 
 import pytest
+import yaml
 
 from fenceline.cli import main
 from fenceline.core.errors import MachineError
@@ -15,12 +16,13 @@ from fenceline.machines.protocol import Power
 from fenceline.machines.virtual.clock import VirtualClock
 from fenceline.machines.virtual.console_session import CommandChannel
 from fenceline.model.load import dump_topology, load_topology
+from fenceline.model.saved_secrets import MissingSecretError
 from fenceline.observe.log import EventLog
 from fenceline.replay import saved_run
 from fenceline.replay.comparison import TraceComparison
 from fenceline.replay.debugger import Breakpoint, BreakpointError, Debugger, QuitReplay, parse_breakpoint
 from fenceline.replay.prompt import Prompt
-from fenceline.replay.saved_run import NotReplayableError, differences, feature_file, load_saved
+from fenceline.replay.saved_run import NotReplayableError, differences, feature_file, load_saved, saved_topology
 from fenceline.scenario import run as run_module
 from tests.fakes import fake_image
 
@@ -380,6 +382,20 @@ def test_a_run_in_real_time_is_not_replayable(folder):
 def test_a_run_on_a_reused_cluster_is_not_replayable(folder):
     with pytest.raises(NotReplayableError, match="reused the cluster of earlier episodes"):
         load_saved(folder(reused=True))
+
+
+def test_a_replay_needs_only_the_hidden_secrets_that_the_project_does_not_supply(folder):
+    path = folder(format=3, given={"topology": "web-iscsi", "changes": {"password": "~secret-1~"}})
+    topology = yaml.safe_load((path / "topology.yaml").read_text())
+    topology["stack"]["properties"] = {"password": "~secret-2~"}
+    (path / "topology.yaml").write_text(yaml.safe_dump(topology))
+    assert saved_topology(load_saved(path)).name == "web-iscsi"
+    topology["guest"]["run"] = ["login ~secret-3~"]
+    (path / "topology.yaml").write_text(yaml.safe_dump(topology))
+    with pytest.raises(MissingSecretError, match=r"guest\.run\.0"):
+        saved_topology(load_saved(path))
+    with pytest.raises(MissingSecretError, match="variation"):
+        load_saved(folder(format=3, variation=["login.password=~secret-4~"]))
 
 
 def test_a_folder_without_a_run_is_refused(tmp_path):

@@ -31,8 +31,8 @@ def schedule_of_run(folder: Path) -> Schedule:
         TopologyError: If its topology cannot be read.
     """
     try:
-        facts = read_run_facts(folder)
-        events, topology = load_run(folder)
+        facts = read_run_facts(folder, for_replay=True)
+        events, topology = load_run(folder, for_replay=True)
     except FileNotFoundError as error:
         raise ScheduleError(
             f"{folder}: contains neither a schedule nor a run: name a schedule file, or the run folder of an episode "

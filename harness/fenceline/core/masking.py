@@ -181,7 +181,7 @@ _PREFIXES = tuple(
 _PATTERNS = tuple(
     re.compile(pattern, re.MULTILINE)
     for pattern in (
-        r"://[^/\s:@]*:(?!\d+/)([^\s\"'<]+)@",
+        r"://[^/\s:@]*:(?!\d+/|@port@)([^\s\"'<]+)@",
         r"https?://([\w-]{16,})@",
         r"[?&](?:sig|signature)=([^&\s\"']+)",
         r"\bcrm_resource\b[^\n]*?\s-v[ \t]+[\"']?([^\s\"']+)[\"']?[ \t]+-p[ \t]+\w*passw",

@@ -10,8 +10,8 @@ from typing import Any
 from fenceline.core.clock import SECOND
 from fenceline.judge import History, load_run
 from fenceline.judge.verdict import judge_history
-from fenceline.model.event import Decision, LoggedLine
-from fenceline.model.node_logs import load_node_logs
+from fenceline.model.event import Decision, Event, LoggedLine
+from fenceline.model.node_logs import load_node_logs, logged_lines
 from fenceline.model.run_folder import read_run_facts
 from fenceline.model.verdict import Judgement
 
@@ -46,7 +46,8 @@ def load_run_record(folder: Path, judgement: Judgement | None = None) -> RunReco
         OSError, ValueError, fenceline.model.load.TopologyError: See ``fenceline.judge.load_run``; also if the nodes'
             logs are damaged.
     """
-    events, topology = load_run(folder)
+    lines: list[Event] = [*load_node_logs(folder)]
+    events, topology = load_run(folder, lines)
     facts: dict[str, Any] = {}
     with contextlib.suppress(OSError, ValueError):
         facts = read_run_facts(folder)
@@ -56,6 +57,6 @@ def load_run_record(folder: Path, judgement: Judgement | None = None) -> RunReco
         history,
         judgement or judge_history(history),
         list(history.decisions),
-        load_node_logs(folder, events),
+        logged_lines([*lines, *events]),
         facts,
     )

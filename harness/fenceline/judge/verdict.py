@@ -117,10 +117,13 @@ def judgement_to_json(judgement: Judgement) -> str:
     return json.dumps(raw, indent=2, sort_keys=True, ensure_ascii=False) + "\n"
 
 
-def load_run(folder: Path | str) -> tuple[list[Event], Topology]:
+def load_run(
+    folder: Path | str, node_lines: list[Event] | None = None, for_replay: bool = False
+) -> tuple[list[Event], Topology]:
     """Read the events and the topology of a saved run from events.jsonl and topology.yaml in ``folder``.
 
-    An incomplete last line is skipped: the harness died while writing it.
+    An incomplete last line is skipped: the harness died while writing it. A run of an earlier format is converted,
+    and so are its ``node_lines``, in place. For ``for_replay``, see ``read_run_facts``.
 
     Raises:
         AlteredRunError: If a file does not match its hash.
@@ -148,7 +151,12 @@ def load_run(folder: Path | str) -> tuple[list[Event], Topology]:
                 f"{folder / 'events.jsonl'}: the log has version {begin.version}, and this Fenceline reads version "
                 f"{LOG_VERSION}: use the Fenceline that wrote it, or run the scenario again"
             )
-    return events, load_run_topology(folder, events)
+    count = len(events)
+    events += node_lines or []
+    topology = load_run_topology(folder, events, for_replay)
+    if node_lines:
+        node_lines[:] = events[count:]
+    return events[:count], topology
 
 
 def judge_folder(folder: Path | str) -> Judgement:

@@ -49,6 +49,8 @@ def masked_event(event: Event, secrets: KnownSecrets, hide: Callable[[Any], Any]
         secrets.add(secrets_in({"params": data["params"]}).values)
         changes = {"params": data["params"]}
         changes = masked(changes, secrets) if event.is_manual else hide(changes)
+    elif type(event) is Event:  # nothing says which fields of a plug-in's own kind are messages
+        changes = mask_value(data, secrets.remove_from_title)
     changes |= {name: mask_value(data[name], secrets.remove) for name in _MESSAGE_FIELDS & data.keys()}
     if all(data[name] == value for name, value in changes.items()):
         return event

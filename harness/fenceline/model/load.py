@@ -143,27 +143,27 @@ def load_topology(name: str, project_folders: Sequence[Path] = ()) -> Topology:
     return load_with_overrides(name, project_folders, None, "")
 
 
-def load_run_topology(folder: Path, events: list[Event] | None = None, with_secrets: bool = False) -> Topology:
+def load_run_topology(folder: Path, events: list[Event] | None = None, for_replay: bool = False) -> Topology:
     """Return the topology of the run in ``folder``, for judging and reports. See ``read_run_topology``.
 
     Its host paths and executable fields are not checked: see ``check_paths`` and ``check_executable`` before using one.
     """
     path = folder / "topology.yaml"
-    return parse_topology(read_run_topology(folder, events, with_secrets), str(path), path)
+    return parse_topology(read_run_topology(folder, events, for_replay), str(path), path)
 
 
-def read_run_topology(folder: Path, events: list[Event] | None = None, with_secrets: bool = False) -> dict[str, Any]:
+def read_run_topology(folder: Path, events: list[Event] | None = None, for_replay: bool = False) -> dict[str, Any]:
     """Return the unvalidated topology of the run in ``folder`` in today's format, and convert the run's ``events``.
 
     Raises:
         TopologyError: If the file is missing, leads out of the folder, or is not a topology.
-        FormatError, MissingSecretError: See ``upgraded_topology``.
+        FormatError: See ``upgraded_topology``.
     """
     try:
         path = run_file(folder, "topology.yaml")
     except OSError as error:
         raise TopologyError(f"{error.filename}: {error.strerror}") from error
-    return upgraded_topology(folder, read_topology_file(path), events or [], with_secrets)
+    return upgraded_topology(folder, read_topology_file(path), events or [], for_replay)
 
 
 def read_topology_file(path: Path) -> dict[str, Any]:

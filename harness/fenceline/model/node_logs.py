@@ -14,7 +14,6 @@ from pathlib import Path
 
 from fenceline.model.documents import regular_file
 from fenceline.model.event import Event, LoggedLine, events_of
-from fenceline.model.load import read_run_topology
 from fenceline.model.log_format import LEVELS
 from fenceline.model.run_folder import MAX_EVENT_LOG_BYTES, run_file
 
@@ -25,10 +24,10 @@ LIVE = "live"
 MAX_LINES, _MAX_LINE_BYTES = 500_000, 16 * 1024
 
 
-def load_node_logs(folder: Path, events: Iterable[Event] = ()) -> list[LoggedLine]:
-    """Return the log lines of the run in ``folder`` in time order, with the ``log`` events among ``events``.
+def load_node_logs(folder: Path) -> list[LoggedLine]:
+    """Return the log lines of the run in ``folder`` in time order. ``load_run`` converts them to today's format.
 
-    A run without saved logs has only the latter. At most ``MAX_LINES`` are read.
+    A run may have none. At most ``MAX_LINES`` are read.
 
     Raises:
         OSError: If the file cannot be read, is too large, or is a link that leads out of the folder.
@@ -45,12 +44,15 @@ def load_node_logs(folder: Path, events: Iterable[Event] = ()) -> list[LoggedLin
                     saved.append(Event.from_json(line.decode()))
         except (ValueError, EOFError, zlib.error, gzip.BadGzipFile) as error:
             raise ValueError(f"{path} is damaged: {error}") from error
-        if (folder / "topology.yaml").exists():
-            read_run_topology(folder, saved)
         if line and saved:
-            note = "the rest of the log is incomplete or too long, and was not read"
+            note = "[fenceline: cut] the rest of the log is incomplete or too long, and was not read"
             saved.append(LoggedLine(t_ns=saved[-1].t_ns, source="fenceline", level="warning", line=note))
-    return sorted(map(_normalised, events_of(LoggedLine, (*saved, *events))), key=lambda line: line.t_ns)
+    return logged_lines(saved)
+
+
+def logged_lines(events: Iterable[Event]) -> list[LoggedLine]:
+    """Return the ``log`` events among ``events`` in time order."""
+    return sorted(map(_normalised, events_of(LoggedLine, events)), key=lambda line: line.t_ns)
 
 
 def _normalised(line: LoggedLine) -> LoggedLine:

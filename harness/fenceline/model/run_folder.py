@@ -20,7 +20,6 @@ from fenceline.core.paths import UnsafePathError, UnusablePathError, confined, r
 from fenceline.model.documents import MAX_DOCUMENT_BYTES, errors_text, parse_json, regular_file
 from fenceline.model.event import Event
 from fenceline.model.run_migration import RUNS
-from fenceline.model.saved_secrets import reveal
 from fenceline.model.stored_data import FORMAT_KEY, Document, FormatError
 
 MAX_EVENT_LOG_BYTES = 2 * 2**30
@@ -128,13 +127,14 @@ def reporting_bad_events(folder: Path | str) -> Iterator[None]:
         ) from error
 
 
-def read_run_facts(folder: Path, with_secrets: bool = False) -> dict[str, Any]:
+def read_run_facts(folder: Path, for_replay: bool = False) -> dict[str, Any]:
     """Return the mapping in the run.json of ``folder``. Each known key that is present has its proper type.
+
+    A secret is masked. ``for_replay`` returns it so that ``saved_secrets.reveal`` gives its value.
 
     Raises:
         OSError: See ``read_run_file``.
         ValueError: If the file is not JSON, a key has the wrong type, or the run has a newer format.
-        MissingSecretError: If they are wanted ``with_secrets``, for a replay, and those are not on this host.
     """
     facts: dict[str, Any] = parse_json(read_run_file(folder, "run.json"))
     try:
@@ -142,22 +142,21 @@ def read_run_facts(folder: Path, with_secrets: bool = False) -> dict[str, Any]:
     except ValidationError as error:
         raise ValueError(errors_text(str(folder / "run.json"), error)) from error
     stamp = {FORMAT_KEY: facts.pop(FORMAT_KEY)} if FORMAT_KEY in facts else {}
-    facts = RUNS.upgraded(stamp | {"facts": facts}, str(folder / "run.json"), [], with_secrets)["facts"]
-    return reveal(facts, folder) if with_secrets else facts
+    return dict(RUNS.upgraded(stamp | {"facts": facts}, str(folder / "run.json"), [], for_replay)["facts"])
 
 
-def upgraded_topology(folder: Path, topology: Document, events: list[Event], with_secrets: bool) -> Document:
+def upgraded_topology(folder: Path, topology: Document, events: list[Event], for_replay: bool) -> Document:
     """Return the unvalidated ``topology`` of the run in ``folder`` in today's format, and convert its ``events``.
+
+    For ``for_replay``, see ``read_run_facts``.
 
     Raises:
         FormatError: If the run has a newer format.
-        MissingSecretError: See ``read_run_facts``.
     """
     stamp = {}
     with suppress(OSError, ValueError, LookupError, TypeError):  # a log can be judged without its run.json
         stamp[FORMAT_KEY] = parse_json(read_run_file(folder, "run.json"))[FORMAT_KEY]
-    topology = RUNS.upgraded(stamp | {"topology": topology}, str(folder), events, with_secrets)["topology"]
-    return reveal(topology, folder) if with_secrets else topology
+    return dict(RUNS.upgraded(stamp | {"topology": topology}, str(folder), events, for_replay)["topology"])
 
 
 def run_hashes(folder: Path) -> dict[str, str]:

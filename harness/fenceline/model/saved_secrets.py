@@ -33,8 +33,8 @@ _FREE_FORM = frozenset(
 )
 _PASSWORD_KEY = re.compile(r"(?i)password|passwd|passphrase|secret")
 _WORD = re.compile(r"[\w.:/+-]*")
-#: Fenceline fills these in, as in ``@bmc-password@`` or a record's ``{n}``.
-_PLACEHOLDER = re.compile(r"(@[a-z-]+@|(?<!\$)\{[a-z]+\})")
+#: Fenceline fills in a value such as ``@bmc-password@``. A client's request is valid only with its ``@record@``.
+_PLACEHOLDER, _RECORD = re.compile(r"@[a-z-]+@"), "@record@"
 #: Stands for a hidden secret. A URL may contain these characters.
 _MARK = re.compile(r"~secret-\d+~")
 
@@ -152,11 +152,7 @@ def _without_secrets(data: T, secrets: KnownSecrets, replacement: Callable[[Any,
 
 
 def _masked_text(path: _Path, text: str, secrets: KnownSecrets) -> str:
-    if "files" in path or not _PLACEHOLDER.search(text):
-        return secrets.remove_from_file(text, _file_name(path))
-    parts = _PLACEHOLDER.split(secrets.remove_known(text))  # the field is valid only with its placeholders
-    parts[::2] = map(secrets.remove_from_file, parts[::2])
-    return "".join(parts)
+    return _RECORD.join(secrets.remove_from_file(part, _file_name(path)) for part in text.split(_RECORD))
 
 
 def _file_name(path: _Path) -> str:
@@ -173,7 +169,9 @@ def _is_name(path: _Path, value: Any) -> bool:
 
 def _is_secret(path: _Path, value: Any, label: str) -> bool:
     """Return whether all of ``value`` is a secret. ``label`` is its key, or whatever else names it."""
-    if value is None or isinstance(value, bool) or value == "" or _PLACEHOLDER.fullmatch(str(value)):
+    if value is None or isinstance(value, bool) or value == "":
+        return False
+    if _PLACEHOLDER.fullmatch(str(value)) or _RECORD in str(value):
         return False
     if path[-2:] == ("chap", "1") or (_PASSWORD_KEY.fullmatch(label) and isinstance(value, str | int)):
         return True

@@ -10,6 +10,7 @@ from collections.abc import Callable
 from pathlib import Path
 
 from fenceline.core.errors import FencelineError
+from fenceline.model.documents import read_text
 from fenceline.replay.debugger import Breakpoint, BreakpointError, Debugger, QuitReplay, parse_breakpoint
 
 HELP = """\
@@ -129,7 +130,7 @@ class Prompt:
 
     def _put(self, debugger: Debugger, arguments: str) -> None:
         node, local_file, path = _split_arguments(arguments, (3,), "put NODE FILE PATH")
-        status, _, err = self._run_on_node(debugger, node, f"cat > {shlex.quote(path)}", Path(local_file).read_text())
+        status, _, err = self._run_on_node(debugger, node, f"cat > {shlex.quote(path)}", read_text(Path(local_file)))
         self._out(err.decode(errors="replace").strip() if status else f"{node}:{path} written")
 
     def _gdb(self, debugger: Debugger, arguments: str) -> None:

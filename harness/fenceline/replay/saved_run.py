@@ -20,7 +20,14 @@ from fenceline.machines.drivers import DRIVERS, is_repeatable, repeatable_driver
 from fenceline.machines.image.guest_image import ensure_image
 from fenceline.model.event import repeatable_lines
 from fenceline.model.host_access import image_paths, is_inside, named_folders, path_problem, project_files
-from fenceline.model.load import TOPOLOGY_DIR, check_executable, check_paths, load_run_topology
+from fenceline.model.load import (
+    TOPOLOGY_DIR,
+    check_executable,
+    check_paths,
+    load_run_topology,
+    parse_topology,
+    read_run_topology,
+)
 from fenceline.model.run_folder import (
     MAX_EVENT_LOG_BYTES,
     AlteredRunError,
@@ -29,11 +36,15 @@ from fenceline.model.run_folder import (
     read_run_file,
     run_file,
 )
+from fenceline.model.saved_secrets import hidden_fields, reveal
 from fenceline.model.stored_data import FormatError
 from fenceline.model.topology import Topology
 from fenceline.report.explanation.commands import pytest_options
 from fenceline.scenario.options import FEATURES_INI
 from fenceline.scenario.run import software_fingerprint
+
+#: The parts of a saved topology from which images are built, and its commands for the host.
+_USED_FIELDS = frozenset(("guest", "upgrade", "command"))
 
 
 class NotReplayableError(FencelineError):
@@ -66,12 +77,14 @@ def load_saved(folder: Path) -> SavedRun:
     """
     try:
         check_hashes(folder)
-        facts = read_run_facts(folder, with_secrets=True)
+        facts = read_run_facts(folder, for_replay=True)
         lines = tuple(repeatable_lines(read_run_file(folder, "events.jsonl", MAX_EVENT_LOG_BYTES).decode()))
     except (AlteredRunError, FormatError):
         raise
     except (OSError, ValueError) as error:
         raise NotReplayableError(f"{folder}: no saved run: {getattr(error, 'strerror', None) or error}") from error
+    # The other secrets come from the project's topology and feature, as in the first run.
+    facts |= reveal({key: facts[key] for key in ("origin", "variation") if key in facts}, folder)
     saved = SavedRun(folder, facts, lines)
     if saved.driver not in DRIVERS or not is_repeatable(saved.driver):
         raise NotReplayableError(
@@ -86,16 +99,28 @@ def load_saved(folder: Path) -> SavedRun:
     return saved
 
 
+def saved_topology(saved: SavedRun) -> Topology:
+    """Return the run's topology, with the secrets in what a replay builds from it or compares with the project's.
+
+    Raises:
+        MissingSecretError: If they are not on this host.
+    """
+    raw = read_run_topology(saved.folder, for_replay=True)
+    if any(_USED_FIELDS.intersection(field.split(".")) for field in hidden_fields(raw)):
+        raw = reveal(raw, saved.folder)
+    return parse_topology(raw, str(saved.folder / "topology.yaml"))
+
+
 def check_trust(saved: SavedRun, project: Project) -> None:
     """Check that the run brings no code and no host files into ``project``. Call it before ``differences``.
 
     Raises:
         ProjectError: If the run folder itself would be the project.
-        MissingSecretError: If the secrets of its topology are not on this host.
+        MissingSecretError: See ``saved_topology``.
         TopologyError: If its topology has a field with code to run, or an image path, that the user has not allowed.
     """
     project.check_outside(saved.folder)
-    topology, file = load_run_topology(saved.folder, with_secrets=True), saved.folder / "topology.yaml"
+    topology, file = saved_topology(saved), saved.folder / "topology.yaml"
     check_executable(topology, file, project.topologies, str(file))
     # stack.config and the resources' files are not checked: a replay always takes them from the project's topology.
     check_paths(image_paths(topology), named_folders(saved.folder, project.topologies), str(file))

@@ -24,7 +24,7 @@ from fenceline.core.errors import FencelineError
 from fenceline.core.interrupts import uninterrupted
 from fenceline.core.lock import try_lock
 from fenceline.core.masking import KnownSecrets, mask_value
-from fenceline.core.paths import replace_file
+from fenceline.core.paths import real_path, replace_file
 from fenceline.model import node_logs
 from fenceline.model.documents import parse_json, parse_yaml
 from fenceline.model.event import Event
@@ -34,6 +34,7 @@ from fenceline.model.run_folder import MAX_EVENT_LOG_BYTES, read_run_file
 from fenceline.model.run_migration import RUNS
 from fenceline.model.saved_secrets import hide
 from fenceline.model.stored_data import FORMAT_KEY
+from fenceline.report.old_campaigns import make_campaigns_publishable
 from fenceline.report.own_files import ORIGINALS
 
 _AUDIT_LOG = "audit.log"
@@ -43,13 +44,19 @@ _ERRORS = OSError, ValueError, TypeError, AttributeError, EOFError, zlib.error, 
 
 
 def make_all_publishable(reports: Path, progress: Callable[[str], object]) -> None:
-    """Do ``make_publishable`` for each run below ``reports``, and move its audit log. Report to ``progress``."""
+    """Do ``make_publishable`` for each run below ``reports``, and the like for campaigns and the audit log."""
     count, store = 0, store_of(reports / "run")
     for folder in _runs_below(reports):
         try:
             count += make_publishable(folder)
         except _ERRORS as error:
             progress(f"{folder} may still have secrets: move it away before you publish {reports} ({error})")
+    for copy in reports.glob("acceptance-*/changed/pytest.ini"):
+        try:
+            _move_project_copy(copy.parent)
+        except OSError as error:
+            progress(f"{copy.parent} may have secrets: move it away before you publish {reports} ({error.strerror})")
+    make_campaigns_publishable(reports, progress)
     if count:
         progress(f"moved the private files of {count} earlier runs from {reports} to {store}")
     if (audit_log := reports / _AUDIT_LOG).is_file() and not audit_log.is_symlink():
@@ -60,6 +67,17 @@ def make_all_publishable(reports: Path, progress: Callable[[str], object]) -> No
             audit_log.unlink()
         except OSError as error:
             progress(f"{audit_log} may have secrets: move it away before you publish {reports} ({error.strerror})")
+
+
+def _move_project_copy(folder: Path) -> None:
+    """Move the copy of an adopted project on which `fenceline acceptance` tried its changes. Its runs stay."""
+    if real_path(folder) != real_path(folder.parent.parent) / folder.parent.name / folder.name:
+        return
+    private = make_private_folder(folder.parent) / ORIGINALS / folder.name
+    private.mkdir(parents=True, exist_ok=True)
+    for name in ("adopted", "features", "topologies", "pytest.ini"):
+        if (folder / name).exists():
+            shutil.move(folder / name, private)
 
 
 def _runs_below(reports: Path) -> Iterator[Path]:
@@ -129,6 +147,8 @@ def _mask_files(folder: Path) -> None:
             renewed[hashlib.sha256(original).hexdigest()] = hashlib.sha256(masked).hexdigest()
     new_facts = mask_value(facts, lambda text: renewed.get(text, text))
     new_facts |= hide({key: facts[key] for key in ("given", "variation") if key in facts}, folder, secrets)
+    if "scenario" in facts:
+        new_facts["scenario"] = secrets.remove_from_title(facts["scenario"])
     pages = [name for name in _PAGES if (folder / name).is_file()] if new_facts != facts or masked_files else []
     for name in [*masked_files, *pages, "run.json"] if masked_files or pages else []:
         copy = make_private_folder(folder) / ORIGINALS / name

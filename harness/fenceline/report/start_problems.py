@@ -8,7 +8,7 @@ from pathlib import Path
 from fenceline.core.terminal import one_line
 from fenceline.judge import judge, load_run
 from fenceline.model.event import LoggedLine, Ready, Status
-from fenceline.model.node_logs import load_node_logs
+from fenceline.model.node_logs import load_node_logs, logged_lines
 from fenceline.model.verdict import Verdict
 
 _MAX_RESOURCES, _MAX_LINE_LENGTH = 3, 300
@@ -28,7 +28,7 @@ def start_problems(folder: Path) -> list[str]:
     status = next((event.data for event in reversed(events) if isinstance(event, Status)), {})
     # Only resources with a failed action are named, because the others may just wait for them.
     names = list(dict.fromkeys(re.sub(r"_[a-z]+_\d+ on .*", "", failure) for failure in status.get("failures", ())))
-    errors = [line for line in load_node_logs(folder, events) if line.level in _ERROR_LEVELS]
+    errors = [line for line in logged_lines([*load_node_logs(folder), *events]) if line.level in _ERROR_LEVELS]
     lines = [judgement.reason]
     for name in names[:_MAX_RESOURCES]:
         mention = next((line for line in errors if re.search(rf"\b{re.escape(name)}(\b|_)", _text(line))), None)

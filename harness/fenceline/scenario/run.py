@@ -252,6 +252,9 @@ class Run:
     def note(self, **facts: Any) -> None:
         """Add ``facts``, which become known during the run, to run.json."""
         path = self.folder / "run.json"
+        if steps := facts.get("unreached_steps"):
+            self.log.secrets.learn_and_remove("\n".join(steps))
+            facts["unreached_steps"] = list(map(self.log.secrets.remove_from_file, steps))
         replace_file(path, json.dumps(json.loads(path.read_text()) | facts, indent=1) + "\n")
 
     def start_captures(self, cluster: Cluster) -> None:

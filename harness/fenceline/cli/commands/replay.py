@@ -16,7 +16,6 @@ DIVERGED = 1
 def replay(args: argparse.Namespace) -> int:
     """Replay a saved run up to a moment, and then open the prompt or run the commands of ``--exec``."""
     from fenceline.cli.commands.runs import run_folder
-    from fenceline.model.load import load_run_topology
     from fenceline.model.private_files import remove_private_folders
     from fenceline.replay.debugger import Debugger, QuitReplay, parse_breakpoint
     from fenceline.replay.prompt import Prompt
@@ -27,14 +26,14 @@ def replay(args: argparse.Namespace) -> int:
         differences,
         load_saved,
         run_again,
+        saved_topology,
     )
 
     moment = parse_breakpoint(args.until)
     saved = load_saved(run_folder(args.run_folder, saved_runs_dir(args.runs_dir)).absolute())
     project = current_project()
     check_trust(saved, project)
-    topology = load_run_topology(saved.folder, with_secrets=True)
-    differing = differences(saved, topology, log_progress) + changed_files(saved, project)
+    differing = differences(saved, saved_topology(saved), log_progress) + changed_files(saved, project)
     if differing and not args.force:
         raise NotReplayableError(
             f"{saved.folder}: this installation differs in "
