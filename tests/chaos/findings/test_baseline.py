@@ -244,6 +244,10 @@ def test_accept_keeps_the_name_the_encoding_and_the_line_ends(encoding):
     assert baseline.accepts(OUTAGE) and [line for line, _ in baseline.entries] == [2, 7]
 
 
+def test_a_reason_may_have_an_emoji():
+    assert baseline_of(ENTRY.replace("ticket 7", "ask \U0001f468\u200d\U0001f3a8")).accepts(MOUNT)
+
+
 def test_two_baselines_are_refused(capsys):
     for name in ("baseline.yaml", "baseline.yml"):
         Path(name).write_text(ENTRY)

@@ -6,6 +6,7 @@ See docs/reference/chaos-files.md.
 from __future__ import annotations
 
 import codecs
+import re
 from collections.abc import Iterable, Sequence, Set
 from dataclasses import dataclass
 from datetime import date
@@ -39,7 +40,8 @@ class BaselineError(FencelineError):
 def _checked_reason(text: str) -> str:
     if not any(map(str.isalpha, text)):
         raise ValueError("say in words why the finding is accepted")
-    return single_line(" ".join(as_seen(text).split()))
+    without_joiners = re.sub("[\u200c\u200d]", "", as_seen(text))  # emoji and some scripts have them
+    return single_line(" ".join(without_joiners.split()))
 
 
 def _checked_invariant(name: str) -> str:
