@@ -258,6 +258,12 @@ def test_impossible_actions_are_skipped_with_a_reason(context, tickle):
     assert not event_data(context, "fault.begin")
 
 
+def test_an_action_that_was_not_converted_is_skipped(context, tickle):
+    action = {"fault": "tickle", "with": {"node": A}, "at": 0, "for": 0.1, "not_converted": "it has no meaning"}
+    ScheduleExecutor(context, schedule(action)).run()
+    assert [data["reason"] for data in event_data(context, "chaos.skipped")] == ["it has no meaning"]
+
+
 def test_a_move_to_the_active_node_is_skipped(context):
     record_reply(context, B)
     ScheduleExecutor(

@@ -78,3 +78,11 @@ def test_a_run_without_a_topology_name_uses_its_saved_copy(tmp_path):
 def test_a_run_without_faults_is_refused(tmp_path, events, message):
     with pytest.raises(ScheduleError, match=message):
         schedule_of_run(save_run(tmp_path, events))
+
+
+def test_a_merged_fault_in_the_log_of_1_0_becomes_its_successor(tmp_path):
+    parameters = {"sender": "rs-01", "receiver": "rs-02", "networks": ["heartbeat"], "percent": 20.0}
+    begin = at(11, "fault.begin", id=1, fault="link-loss", params=parameters, impact={})
+    events = [READY, begin, at(11.1, "fault.injected", id=1), at(40, "scenario.end")]
+    (action,) = schedule_of_run(save_run(tmp_path, events)).actions
+    assert (action.fault, action.parameters) == ("one-way", parameters)
