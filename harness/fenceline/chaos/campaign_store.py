@@ -195,7 +195,7 @@ class CampaignStore:
         """Return the saved schedule ``text`` as ``dump_schedule`` writes it, because trials are found by their text."""
         if text not in self._schedules:
             if not isinstance(raw := parse_yaml(text), dict):
-                raise ValueError("a schedule is not a mapping")
+                return text  # ``check`` refuses it
             raw = with_version_of_outcome(reveal(raw, self.path.parent), outcome)
             self._schedules[text] = dump_schedule(parse_schedule(raw, str(self.path), self._topology_for))
         return self._schedules[text]
