@@ -24,7 +24,9 @@ def test_files_and_inline_values_are_decrypted_beside_a_vault_with_another_passw
         return subprocess.run(arguments, cwd=tmp_path, input=text, text=True, capture_output=True, check=True).stdout
 
     (tmp_path / ".hidden").mkdir()
-    (tmp_path / ".hidden/vault.yml").write_text(encrypted("colour: [MARKER&one]\nport: 80\npin: k7x\n", "key", "encrypt"))
+    (tmp_path / ".hidden/vault.yml").write_text(
+        encrypted("colour: [MARKER&one]\nport: 80\npin: k7x\n", "key", "encrypt")
+    )
     (tmp_path / "production.yml").write_text(encrypted("a: UNUSED-value", "other-key", "encrypt"))
     (tmp_path / "site.yml").write_text(
         encrypted("MARKER: {two", "key", "encrypt_string", "--stdin-name=x") + "\nabc: 1"

@@ -134,7 +134,7 @@ def test_a_run_whose_folder_is_gone_has_no_link(tmp_path):
     shutil.rmtree(gone)
     page = history_page(runs, tmp_path)
     assert gone.name not in page and page.count("(its folder is gone)") == 1
-    assert page.count('<a href="runs') == 2 * (len(runs) - 1), "of the dot, and of the line"
+    assert page.count('href="runs') == 2 * (len(runs) - 1) + 1, "of each dot and line, and of the latest run"
 
 
 def test_a_page_without_runs(tmp_path):
