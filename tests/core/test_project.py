@@ -77,3 +77,9 @@ def test_the_commands_read_each_file_that_pytest_reads(tmp_path, name, text):
     (tmp_path / "pyproject.toml").write_text("[tool.ruff]")
     (tmp_path / name).write_text(text)
     assert current_project(tmp_path).topologies == (tmp_path / "clusters",)
+
+
+def test_a_setting_that_pytest_would_ignore_is_refused(tmp_path):
+    (tmp_path / "pytest.ini").write_text("[pytest]\nFenceline-Topologies = clusters")
+    with pytest.raises(ProjectError, match="pytest ignores Fenceline-Topologies: write fenceline_topologies"):
+        current_project(tmp_path)

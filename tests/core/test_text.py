@@ -35,4 +35,5 @@ def test_wide_characters_that_cannot_be_decoded_are_refused_but_can_be_searched(
 
 def test_look_alikes_become_what_their_author_sees():
     assert as_seen("\u00a0a\u200b\u2011b\u202fé\ufeff") == " a-b é"
+    assert as_seen("e\u0301") == "\u00e9"
     assert with_plain_quotes("„a“ “b” ‘c’ it’s") == '"a" "b" \'c\' it’s'

@@ -33,7 +33,7 @@ def test_each_node_may_have_a_domain_and_an_underscore(tmp_path, name):
     assert set(changed(tmp_path, name, names).nodes) >= set(names.values())
 
 
-@pytest.mark.parametrize("name", ["a..b", "a.", ".a", "a b", "a;b", "a/b", "-a", "a" * 64])
+@pytest.mark.parametrize("name", ["10.0.0.1", "a..b", "a.", ".a", "a b", "a;b", "a/b", "-a", "a" * 64])
 def test_other_names_are_refused(tmp_path, name):
     with pytest.raises(TopologyError, match=r"mine.yaml:\d+: nodes"):
         changed(tmp_path, "web-iscsi", {"rs-01": f'"{name}"'})
@@ -62,16 +62,7 @@ def test_a_mountpoint_has_nothing_else_that_a_shell_acts_on(tmp_path, path):
         changed(tmp_path, "web-iscsi", {"/srv/www": f'"{path}"'.replace("\\", "\\\\")})
 
 
-@pytest.mark.parametrize(
-    ("name", "message"),
-    [
-        ("web-nfs-heartbeat", "haresources can't hold a space"),
-        ("web-iscsi", "nginx cannot use a mountpoint with a space"),
-        ("mysql-iscsi", "mariadb cannot use a mountpoint with a space"),
-        ("pgsql-iscsi", "@mountpoint@ is not quoted"),
-    ],
-)
-def test_a_space_is_refused_where_it_would_split_the_path(tmp_path, name, message):
-    (service,) = load_topology(name).services.values()
-    with pytest.raises(TopologyError, match=message):
-        changed(tmp_path, name, {service.filesystem.mountpoint: "/srv/my data"})
+def test_a_space_is_refused_where_a_placeholder_would_split_the_path(tmp_path):
+    (service,) = load_topology("pgsql-iscsi").services.values()
+    with pytest.raises(TopologyError, match="@mountpoint@ is not quoted"):
+        changed(tmp_path, "pgsql-iscsi", {service.filesystem.mountpoint: "/srv/my data"})

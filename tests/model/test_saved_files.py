@@ -114,6 +114,21 @@ def test_a_value_in_another_encoding_is_refused_with_its_line(save, load):
         load()
 
 
+@pytest.mark.parametrize(
+    ("content", "message"),
+    [
+        (f"```yaml\n{STRICT}```", ":1:1: not YAML: a backtick: remove the code fence"),
+        (STRICT.replace("  rs-02", "\trs-02"), ":8:1: not YAML: a tab: indent with spaces"),
+        (STRICT.replace("description: Two", "description: # Two"), ":4: description: has no value"),
+    ],
+    ids=["code fence", "tab", "no value"],
+)
+def test_a_common_slip_is_named(save, load, content, message):
+    save("topologies/web-iscsi.yaml", content)
+    with pytest.raises(TopologyError, match=message):
+        load()
+
+
 def test_values_keep_the_meaning_that_their_author_sees(save, load):
     written = {
         "mac": "52:54:00:12:34:56",

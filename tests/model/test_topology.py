@@ -70,6 +70,10 @@ INCONSISTENT = {
     "provision with an upgrade": (PROVISIONED | {"upgrade": {"release": "trixie"}}, "provision: cannot be combined"),
     "image without provision": ({"guest": {"image": "/a.qcow2"}}, "guest.image: Fenceline writes no cluster"),
     "disk without provision": ({"nodes__rs_01": {"disk": "8G"}}, "nodes.rs-01.disk: is for a topology with provision"),
+    "image with an underscore": (
+        PROVISIONED | {"guest": {"image": "/a.qcow2"}, "nodes": {"a_1": {}, "a2": {}}},
+        "nodes.a_1: cloud-init cannot set a host name with an underscore",
+    ),
     "image with a bond": (
         PROVISIONED | {"guest": {"image": "/a.qcow2"}, "networks__service__bond": {}},
         "networks.service.bond: is not supported with guest.image",
@@ -345,6 +349,10 @@ INCONSISTENT = {
         {"services__web__group": [{"kind": "daemon", "name": "mariadb"}]},
         "services.web.group.0: mariadb keeps its data on the group's file system, and there is none",
     ),
+    "application below a space": (
+        {"services__web__group": [{"kind": "filesystem", "lun": "www", "mountpoint": "/a b"}, {"kind": "daemon"}]},
+        "services.web.group.1: nginx cannot use a mountpoint with a space",
+    ),
     "database before its file system": (
         {"services__web__group": [{"kind": "daemon", "name": "mariadb"}, {"kind": "filesystem", "lun": "www"}]},
         "services.web.group.0: mariadb must start after the file system",
@@ -532,6 +540,10 @@ INCONSISTENT = {
             "services__other": {"group": [{"kind": "vip", "address": "192.168.98.245"}]},
         },
         "services: heartbeat has one auto_failback for all",
+    ),
+    "heartbeat with a space": (
+        {**HEARTBEAT, "services__web__group": [{"kind": "filesystem", "lun": "www", "mountpoint": "/a b"}]},
+        "services.web.group.0.mountpoint: haresources can't hold a space",
     ),
     "heartbeat restricted": (
         {**HEARTBEAT, "services__web__domain": {"nodes": ["rs-01"], "restricted": True}},
@@ -870,7 +882,7 @@ def test_a_bad_field_is_named(changes, wanted):
 
 
 def test_a_name_that_a_shell_would_split_is_refused():
-    assert any("nodes" in line and "must match" in line for line in errors(nodes={"rs 01": {}}))
+    assert any("nodes" in line and "must be a host name" in line for line in errors(nodes={"rs 01": {}}))
 
 
 def test_all_bad_fields_are_reported_at_once():

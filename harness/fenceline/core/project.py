@@ -130,6 +130,8 @@ def ini_words(root: Path, option: str) -> list[str]:
             settings = _settings(path, section)
             if settings is None and "pytest" not in name:  # such a file may belong to other tools alone
                 continue
+            for key in (key for key in settings or {} if key != option == key.lower().replace("-", "_")):
+                raise ProjectError(f"{path}: pytest ignores {key}: write {option}")
             value = (settings or {}).get(option, "")
             return list(map(str, value)) if isinstance(value, list) else shlex.split(str(value))
         except OSError as error:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import re
+import unicodedata
 from contextlib import suppress
 from pathlib import Path
 
@@ -67,8 +68,11 @@ def _line_of(text: str, character: str) -> int:
 
 
 def as_seen(text: str) -> str:
-    """Return ``text`` with plain spaces and hyphens in place of their look-alikes, and without invisible characters."""
-    return text if text.isascii() else text.translate(_AS_SEEN)
+    """Return ``text`` with plain spaces and hyphens in place of their look-alikes, and without invisible characters.
+
+    An accent that macOS stores as a character of its own is joined with its letter.
+    """
+    return text if text.isascii() else unicodedata.normalize("NFC", text.translate(_AS_SEEN))
 
 
 def with_plain_quotes(text: str) -> str:

@@ -16,6 +16,7 @@ import yaml
 from pydantic import ValidationError
 
 from fenceline.core.text import NotTextError, as_seen, decode
+from fenceline.model.strict import HOST_NAME
 
 #: Limits of a document from input. The number of values and the size also count what aliases repeat.
 MAX_DOCUMENT_BYTES, MAX_VALUES, MAX_DEPTH = 16 * 2**20, 200_000, 64
@@ -186,6 +187,13 @@ def regular_file(path: Path, max_bytes: int = MAX_DOCUMENT_BYTES) -> Path:
     return path
 
 
+#: PyYAML's words for two common mistakes, and ours.
+_PLAIN_CAUSES = {
+    "found character '\\t' that cannot start any token": "a tab: indent with spaces",
+    "found character '`' that cannot start any token": "a backtick: remove the code fence, or put the value in quotes",
+}
+
+
 def read_text(path: Path) -> str:
     """Return the text of a file that the user wrote, with Unix line ends.
 
@@ -212,7 +220,8 @@ def read_mapping(path: Path, error: type[Exception], expected_keys: str) -> dict
     except yaml.YAMLError as problem:
         mark = getattr(problem, "problem_mark", None)
         location = f":{mark.line + 1}:{mark.column + 1}" if mark else ""
-        raise error(f"{path}{location}: not YAML: {getattr(problem, 'problem', problem)}") from problem
+        cause = str(getattr(problem, "problem", problem))
+        raise error(f"{path}{location}: not YAML: {_PLAIN_CAUSES.get(cause, cause)}") from problem
     except NotTextError as problem:
         raise error(str(problem)) from problem
     except OSError as problem:
@@ -246,6 +255,10 @@ _MESSAGES = {
 
 def plain_message(item: Mapping[str, Any]) -> str:
     """Return the message for one ``item`` of a validation error, without pydantic's vocabulary."""
+    if item["type"] == "string_type" and item["input"] is None:
+        return "has no value: give one, or remove the key"
+    if item["type"] == "string_pattern_mismatch" and item["ctx"]["pattern"] == HOST_NAME:
+        return "must be a host name, such as node1 or db_1.example.com"
     if item["type"] in _MESSAGES:
         return _MESSAGES[item["type"]].format(**item.get("ctx", {}))
     return re.sub(r"^(?:Input|String|Value) should ", "must ", item["msg"].removeprefix("Value error, "))

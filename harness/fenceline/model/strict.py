@@ -7,9 +7,12 @@ from typing import Annotated
 from pydantic import AfterValidator, BaseModel, ConfigDict, Field
 
 Name = Annotated[str, Field(pattern=r"^[A-Za-z0-9][A-Za-z0-9-]{0,30}$")]
-#: A node's name is its host name, which may be fully qualified. Linux allows 64 bytes for it.
-NODE_NAME = r"[A-Za-z0-9][A-Za-z0-9_-]*(?:\.[A-Za-z0-9][A-Za-z0-9_-]*)*"
-NodeName = Annotated[str, Field(pattern=f"^{NODE_NAME}$", max_length=63)]
+_LABEL = "[A-Za-z0-9][A-Za-z0-9_-]*"
+#: A node's name in a step or a placeholder.
+NODE_NAME = rf"{_LABEL}(?:\.{_LABEL})*"
+#: It is the node's host name, which may be fully qualified, and is no address. Linux allows 64 bytes for it.
+HOST_NAME = rf"^{_LABEL}(?:(?:\.{_LABEL})*\.[A-Za-z][A-Za-z0-9_-]*)?$"
+NodeName = Annotated[str, Field(pattern=HOST_NAME, max_length=63)]
 
 #: Limits of a path inside a guest, in bytes. The second is Linux's NAME_MAX. The first keeps a debugfs command within
 #: that program's line buffer: the rest of a longer line would be read as another command.
