@@ -314,6 +314,11 @@ def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item
         return
     if problem := next(filter(None, map(_marker_problem, scenarios)), None):
         raise pytest.UsageError(f"fenceline: {problem}")
+    if option(config, "set"):
+        from fenceline.scenario.variation_check import variation_problem
+
+        if problem := variation_problem(config, scenarios):
+            raise pytest.UsageError(f"fenceline: {problem}")
     if channel := getattr(config, "workerinput", {}).get(_HAS_SCENARIOS):
         channel.send(True)
     escape_terminal_output(config)
