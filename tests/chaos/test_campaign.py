@@ -34,6 +34,7 @@ from fenceline.core.clock import HOST_CLOCK
 from fenceline.core.errors import HostError
 from fenceline.model.documents import parse_yaml
 from fenceline.model.verdict import Verdict
+from fenceline.report.allure_files import run_folders
 from fenceline.report.stats import Duration
 from tests.chaos.campaign_helpers import NO_BASELINE, PLAN, ScriptedCampaign, generator_for
 from tests.fakecluster import ROOT
@@ -295,7 +296,8 @@ def test_allure_shows_each_cause_and_each_episode(tmp_path):
     assert {"name": "tag", "value": "failed finding"} in failed["labels"] and failed["statusDetails"]["known"] is False
     assert [item["name"] for item in by_number[1]["attachments"]] == ["schedule", "timeline"]
     assert all((results / item["source"]).stat().st_size for item in failed["attachments"])
-    assert failed["links"][0]["url"].startswith("file:///")
+    assert [item["name"] for item in by_number[0]["attachments"]] == ["schedule"]
+    assert run_folders([failed]) == [tmp_path / "night-1/episodes/00001/run"]
 
 
 def test_writing_allure_results_twice_does_not_duplicate_them(tmp_path):

@@ -78,7 +78,7 @@ def test_no_file_of_a_campaign_has_a_secret_that_it_varies(tmp_path, monkeypatch
     assert main(["chaos", "nightly", "plan.yaml", "-o", str(NIGHT)]) == 1
     output = capsys.readouterr().out
     assert "db-password" in output and SECRET not in output
-    assert [file for file in leaks() if "allure-results" not in file] == []
+    assert leaks() == []
 
 
 def test_the_history_keeps_a_finding_without_its_secret_reproducer():

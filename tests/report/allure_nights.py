@@ -10,9 +10,10 @@ from pathlib import Path
 
 from fenceline.report import history
 from fenceline.report.allure_bridge import environment
+from fenceline.report.allure_files import RUN_FOLDER, RUN_LABEL, hidden_parameter
 from fenceline.report.allure_html import allure_html
 from fenceline.report.allure_metadata import write_metadata
-from fenceline.report.allure_results import REPETITION, RUN_LABEL, merge_runs
+from fenceline.report.allure_results import REPETITION, merge_runs
 from tests.report.nights import NIGHTS, make_night
 
 RUN_TIME_MS = 59_000
@@ -32,9 +33,10 @@ def write_run(results: Path, run: Path, status: str = "passed", repetition: int 
         "start": start_ms,
         "stop": start_ms + RUN_TIME_MS,
         "labels": [{"name": name, "value": value} for name, value in labels.items()],
-        "links": [{"url": run.as_uri(), "name": "run folder"}],
-        "parameters": [{"name": REPETITION, "value": str(repetition)}] if repetition else [],
+        "parameters": [hidden_parameter(RUN_FOLDER, run)],
     }
+    if repetition:
+        result["parameters"].append({"name": REPETITION, "value": str(repetition)})
     results.mkdir(exist_ok=True)
     (results / f"{result['uuid']}-result.json").write_text(json.dumps(result))
 

@@ -185,6 +185,27 @@ def test_a_rule_becomes_a_level_of_its_own_and_a_table_is_attached(run):
     assert "| heartbeat |" in (report.folder / attachment["source"]).read_text()
 
 
+def test_secrets_are_masked_in_steps_that_ran_and_in_those_that_did_not(run):
+    report = run(
+        '''
+        Feature: F
+          Scenario Outline: S
+            When this is run:
+              """
+              storage: {chap: [someone, Zq7x-chap]}
+              """
+            Then the machine is lost
+            And the command "mysql -p<word> -e ping" succeeds
+            Examples:
+              | word  | password  |
+              | tiger | Zq7x-cell |
+    ''',
+        conftest='@when("this is run:")\ndef is_run(docstring): pass',
+    )
+    written = "".join(path.read_text() for path in report.folder.iterdir())
+    assert "someone" in written and "-e ping" in written and not re.search("Zq7x|tiger", written)
+
+
 def test_labels_select_scenarios(run):
     assert not run(PASSING, "--allure-features=Other").results
     assert run(PASSING, "--allure-features=Heartbeat loss").results

@@ -4,12 +4,14 @@ from __future__ import annotations
 
 import json
 import os
+import re
 import shutil
 
 import pytest
 
 from fenceline.cli import main
 from fenceline.report import allure_html as module
+from fenceline.report.allure_files import RUN_FOLDER, hidden_parameter
 from fenceline.report.allure_html import VERSION, NoAllure, allure_html, results_folder
 from tests.report.history_helpers import make_run
 
@@ -97,16 +99,20 @@ def test_links_to_run_folders_can_be_moved_with_the_page(tools, tmp_path, monkey
     monkeypatch.setenv("LOOK", str(tmp_path / "look"))
     run, results = tmp_path / "reports" / "runs" / "a run", tmp_path / "allure-results"
     run.mkdir(parents=True)
-    (results / "1-result.json").write_text(
-        json.dumps({"links": [{"url": run.as_uri(), "name": "run"}, {"url": "https://example.org/x", "name": "issue"}]})
-    )
+    (run / "report.html").touch()
+    folders = [hidden_parameter(RUN_FOLDER, folder) for folder in (run, run.with_name("deleted"))]
+    original = json.dumps({"parameters": folders, "links": [{"url": "https://example.org/x", "name": "issue"}]})
+    (results / "1-result.json").write_text(original)
     (results / "2-attachment.txt").write_text("ATTACHED")  # copied, because Allure does not follow symbolic links
     (results / "3-result.json").write_text("broken")
     allure_html(results, tmp_path / "reports" / "allure.html")
     recorded = (tmp_path / "look").read_text()
-    assert '"url": "runs/a%20run"' in recorded and '"url": "https://example.org/x"' in recorded
+    assert re.findall('"url": "([^"]*)"', recorded) == [
+        "https://relative.invalid/#runs/a%20run/report.html",
+        "https://example.org/x",
+    ]
     assert "ATTACHED" in recorded and "broken" in recorded
-    assert run.as_uri() in (results / "1-result.json").read_text()  # the results stay as they were
+    assert (results / "1-result.json").read_text() == original
 
 
 def test_the_page_has_no_tracking_script(tools, tmp_path):

@@ -11,8 +11,9 @@ import pytest
 
 from fenceline.judge.verdict import judgement_to_json
 from fenceline.report import history
+from fenceline.report.allure_files import read_results, run_folders
 from fenceline.report.allure_metadata import write_downtimes
-from fenceline.report.allure_results import merge_runs, read_results
+from fenceline.report.allure_results import merge_runs
 from tests.plugin_helpers import CONFTEST, session
 from tests.report.allure_bridge_helpers import parameters
 from tests.report.allure_nights import write_run
@@ -48,9 +49,12 @@ def merged(tmp_path):
 def test_the_name_has_the_figures_and_the_duration_is_the_downtime(merged):
     merged(("passed", 14.7))
     first, second = merged(("passed", 3), ("passed", 19.4), ("passed", 4))
-    assert second["name"].startswith("down 19.40 s, budget 30 s, change +32 %")
+    assert second["name"] == f"{SCENARIOS[0].title} (web-iscsi, longest of 3 runs)\N{EM SPACE}" + (
+        "down 19.40 s, budget 30 s, change +32 %"
+    )
     assert [result["stop"] - result["start"] for result in (first, second)] == [14_700, 19_400]
-    assert second["steps"][0]["name"] == "repetition 2: down 19.40 s" and len(second["links"]) == 3
+    assert second["steps"][0]["name"] == "repetition 2: down 19.40 s"
+    assert [folder.name for folder in run_folders([second])] == ["11-2", "11-3", "11-1"]
     assert (first["historyId"], first["testCaseId"]) == (second["historyId"], second["testCaseId"])
     assert all(parameter["excluded"] for parameter in second["parameters"])
 
@@ -68,7 +72,7 @@ def test_a_passing_repetition_hides_no_other(merged, tmp_path, status):
 def test_a_lower_bound_has_no_duration_and_neither_hides_nor_is_hidden_by_another_session(merged):
     merged(("passed", 5))
     (result,) = merged(("passed", NEVER))
-    assert result["name"].startswith("down ≥ 60.00 s") and not {"start", "stop"} & result.keys()
+    assert "down ≥ 60.00 s" in result["name"] and not {"start", "stop"} & result.keys()
     (result,) = merged(("failed", 5))
     assert result["status"] == "failed"
 
@@ -76,6 +80,15 @@ def test_a_lower_bound_has_no_duration_and_neither_hides_nor_is_hidden_by_anothe
 def test_there_are_no_figures_if_the_history_lacks_a_run(merged):
     (result,) = merged(("passed", 5), ("passed", None))
     assert result["name"] == SCENARIOS[0].title and "stop" not in result
+
+
+def test_only_the_worst_runs_have_their_evidence_attached(merged, tmp_path):
+    (min(tmp_path.glob("template/*")) / "report.html").write_text("<p>")
+    (result,) = merged(*[("passed", 3)] * 4, *[("failed", 5)] * 5)
+    holders = [result, *result["steps"]]
+    with_viewer = [each for each in holders if "run viewer" in json.dumps(each.get("attachments"))]
+    assert with_viewer == [result, *result["steps"][1:3]]
+    assert len(list(tmp_path.glob("results/*-attachment.html"))) == 3
 
 
 def test_other_files_stay_as_they_are(merged, tmp_path):
@@ -94,7 +107,7 @@ def test_the_list_for_allure_2_escapes_titles(tmp_path):
 
 FEATURE = """
     Feature: F
-      @away
+      @away {tags}
       Scenario: S
         Given the topology "web-iscsi" is up and "web" is answering
         Then {step}
@@ -109,24 +122,47 @@ def swept(fenceline_context, request):
     request.node.stash[_POINTS] = [10**9, 2 * 10**9]
     assert fenceline_context.run.info.point_ns != 10**9
 
+@then("our step fails")
+def ours(): raise AssertionError("our own words")
+
 @then("it is interrupted")
 def interrupted(): raise KeyboardInterrupt
 """
 
 
-def only_result(folder, step: str, *options: str) -> dict:
+def only_result(folder, step: str, *options: str, tags: str = "") -> dict:
     options = ("--alluredir", str(folder / "allure"), "--clean-alluredir", "--fenceline-seed=7", *options)
-    done = session(folder, FEATURE.format(step=step), options=options, conftest=CONFTEST + STEPS)
+    done = session(folder, FEATURE.format(step=step, tags=tags), options=options, conftest=CONFTEST + STEPS)
     results = list(read_results(folder / "allure").values())
     assert len(results) == 1 and "not complete" not in done.output, done.output
     return results[0]
 
 
 @pytest.mark.integration
+@pytest.mark.parametrize(
+    ("tags", "step", "status", "heading"),
+    [
+        ("@verdict-FAIL", "nobody is fenced for 1 second", "failed", "verdict FAIL"),
+        ("@verdict-FAIL", "our step fails", "failed", "verdict FAIL"),
+        ("@verdict-UNKNOWN", "nobody is fenced for 1 second", "broken", "verdict UNKNOWN"),
+        ("@verdict-FAIL @xfail", "nobody is fenced for 1 second", "skipped", "expected to fail"),
+    ],
+)
+def test_the_message_is_the_explanation_and_names_no_class(tmp_path, tags, step, status, heading):
+    result = only_result(tmp_path, step, tags=tags)
+    first, *rest = result["statusDetails"]["message"].splitlines()
+    assert result["status"] == status and first.startswith(heading) and len(set(rest)) == len(rest)
+    assert "as the tag says" in rest[0]
+    assert "fenceline." not in result["statusDetails"]["message"]
+    assert ("def ours" in result["statusDetails"]["trace"]) == ("our" in step)
+    assert ("our own words" in json.dumps(result["steps"])) == ("our" in step)
+
+
+@pytest.mark.integration
 def test_repetitions_on_xdist_workers_continue_the_history_of_a_single_run(tmp_path):
     single = only_result(tmp_path, "the second run fails")
     repeated = only_result(tmp_path, "the second run fails", "--fenceline-repeat=3", "-n2")
-    assert single["name"].startswith("down 3.00 s, budget 30 s") and single["historyId"] == repeated["historyId"]
+    assert single["name"].endswith("down 3.00 s, budget 30 s") and single["historyId"] == repeated["historyId"]
     assert (single["status"], repeated["status"], parameters(repeated)["seed"]) == ("passed", "failed", "8")
     assert sorted(step["name"] for step in repeated["steps"]) == [
         f"repetition {number}, seed {6 + number}: down 3.00 s" for number in (1, 2, 3)

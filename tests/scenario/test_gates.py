@@ -52,10 +52,13 @@ def test_a_gate_decides_the_session(tmp_path, tags, options, status, text):
     files = ("--junitxml", str(tmp_path / "junit.xml"), "--alluredir", str(tmp_path / "allure"))
     done = session(tmp_path, FEATURE.format(tags=tags), options=(*options, *files))
     assert done.code == status and text in done.output, done.output
+    results = [json.loads(path.read_text()) for path in (tmp_path / "allure").glob("*-result.json")]
+    if status == 0:
+        assert [result["status"] for result in results] == ["passed", "passed"]
     if status == 1:
         assert "percentile gate" in (tmp_path / "junit.xml").read_text()
-        results = [json.loads(path.read_text()) for path in (tmp_path / "allure").glob("*-result.json")]
         assert [result["status"] for result in results if "p50" in result["name"]] == ["failed"]
+        assert [result["status"] for result in results if "It fails over" in result["name"]] == ["failed"]
         assert "1 of 1 scenario did not pass" in done.output and "percentile gate not met" in done.output
 
 

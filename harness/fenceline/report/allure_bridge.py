@@ -10,6 +10,7 @@ Given step or a fixture, and after the verdicts UNKNOWN, INVALID and BROKEN.
 from __future__ import annotations
 
 import functools
+import logging
 import os
 import re
 import sys
@@ -18,40 +19,60 @@ from contextlib import suppress
 from dataclasses import dataclass, field
 from importlib.metadata import version
 from pathlib import Path
-from typing import Any
+from typing import Any, NamedTuple
 
 import allure
 import allure_commons
 import pytest
 from allure_commons.model2 import Label, Parameter, Status, StatusDetails, TestResult, TestStepResult
 from allure_commons.reporter import AllureReporter
-from allure_commons.types import AttachmentType, LabelType, Severity
+from allure_commons.types import LabelType, Severity
 from allure_commons.utils import md5, now, represent, uuid4
 from allure_pytest.utils import get_status, get_status_details
 
 from fenceline.core.distribution import DISTRIBUTION
+from fenceline.core.masking import KnownSecrets
 from fenceline.core.repetition import REPETITION_PARAMETER, repetition_seed
 from fenceline.diagnosis.result_text import worst_failover
 from fenceline.model.run_folder import read_run_facts, without_repetition
 from fenceline.model.verdict import Judgement, Verdict, time_scale_text
 from fenceline.report import history
+from fenceline.report.allure_files import (
+    GATED_FOLDER,
+    RUN_FOLDER,
+    RUN_LABEL,
+    hidden_parameter,
+    read_results,
+    run_folders,
+)
+from fenceline.report.allure_masking import StepText, all_steps, mask_result
 from fenceline.report.allure_metadata import GATE_CHECK, with_category, write_metadata
-from fenceline.report.allure_results import POINT, REPETITION, RUN_LABEL, merge_runs, read_results, run_folders
-from fenceline.report.attachments import LOGGER, attach_run_files, is_active
+from fenceline.report.allure_results import POINT, REPETITION, merge_runs
+from fenceline.report.attachments import attach_tables, is_active
 from fenceline.report.stats import run_failover_time
 from fenceline.report.tables import conditions_text, failover_durations
 
+LOGGER = logging.getLogger("fenceline.allure")
 EXAMPLE = "_pytest_bdd_example"  # pytest-bdd's name for the row of an Examples table
 _TOPOLOGY = re.compile(r'topology "([^"]+)"')
 _SEVERITIES = {str(severity.value) for severity in Severity}
 _STATE = pytest.StashKey["_ScenarioState"]()
-_JUDGEMENTS: dict[str, Judgement] = {}  # by the uuid of Allure's test result
 
 
-def attach_run(folder: Path, judgement: Judgement, explanation: str = "") -> None:
+class _JudgedRun(NamedTuple):
+    judgement: Judgement
+    explanation: str
+    secrets: KnownSecrets
+
+
+_JUDGED: dict[str, _JudgedRun] = {}  # by the uuid of Allure's test result
+
+
+def attach_run(folder: Path, judgement: Judgement, explanation: str = "", secrets: KnownSecrets | None = None) -> None:
     """Attach the run in ``folder`` to the current Allure test, and let ``judgement`` decide between failed and broken.
 
-    ``explanation`` says why the run did not pass. This does nothing without ``--alluredir``, and never raises.
+    ``explanation`` says why the run did not pass. The run's ``secrets`` are masked in the whole result. This does
+    nothing without ``--alluredir``, and never raises.
     """
     try:
         if not is_active():
@@ -59,9 +80,10 @@ def attach_run(folder: Path, judgement: Judgement, explanation: str = "") -> Non
         result = current_test()
         if result is None:
             return
-        known = _JUDGEMENTS.get(result.uuid)
-        if known is None or known.verdict is Verdict.PASS:
-            _JUDGEMENTS[result.uuid] = judgement
+        known = _JUDGED.get(result.uuid)
+        if known is None or known.judgement.verdict is Verdict.PASS:
+            _JUDGED[result.uuid] = _JudgedRun(judgement, explanation, secrets or KnownSecrets())
+        result.parameters.append(Parameter(**hidden_parameter(RUN_FOLDER, folder)))
         allure.dynamic.label("verdict", str(judgement.verdict))
         if time := run_failover_time(failover_durations(judgement), has_passed=False):
             # Like the seed, it is excluded from the history id.
@@ -70,21 +92,24 @@ def attach_run(folder: Path, judgement: Judgement, explanation: str = "") -> Non
             result.parameters.append(Parameter(name="failover time", value=value, excluded=True))
         if judgement.conditions:
             result.parameters.append(Parameter(name="conditions", value=conditions_text(judgement), excluded=True))
-        if explanation:
-            allure.attach(explanation, "why", AttachmentType.TEXT)
-        attach_run_files(Path(folder), judgement)
+        attach_tables(judgement)
         if point_ns := read_run_facts(folder).get("point_ns"):
             result.parameters.append(Parameter(name=POINT, value=f"{point_ns / 1e9:.9f} s"))
     except Exception:
         LOGGER.warning("the run in %s is not in the report", folder, exc_info=True)
 
 
-def report_gate(name: str, verdict: Verdict, message: str) -> None:
-    """Add the result of a percentile gate, which pytest did not run. Without --alluredir, do nothing."""
+def report_gate(name: str, verdict: Verdict, message: str, last_run: Path | None) -> None:
+    """Add the result of a percentile gate, which pytest did not run. Without --alluredir, do nothing.
+
+    The scenario that ran in the folder ``last_run`` does not pass unless its gate does.
+    """
     status = {Verdict.PASS: Status.PASSED, Verdict.FAIL: Status.FAILED}.get(verdict, Status.BROKEN)
     result = TestResult(uuid=uuid4(), name=name, fullName=name, historyId=md5(name), start=now(), stop=now())
     result.status, result.statusDetails = status, StatusDetails(message=with_category(message, verdict, GATE_CHECK))
     result.labels.append(Label(RUN_LABEL, "percentile gate"))
+    if last_run is not None:
+        result.parameters.append(Parameter(**hidden_parameter(GATED_FOLDER, last_run)))
     allure_commons.plugin_manager.hook.report_result(result=result)
 
 
@@ -112,6 +137,7 @@ class _ScenarioState:
     begun: list[object] = field(default_factory=list)
     current: tuple[str, str] | None = None
     failed_type: str | None = None
+    texts: list[StepText] = field(default_factory=list)
 
 
 def _never_raises(hook: Callable[..., None]) -> Callable[..., None]:
@@ -240,15 +266,15 @@ class AllureBridge:
         reporter = self.reporter
         if reporter is None or state is None:
             return
-        uuid = uuid4()
-        reporter.start_step(None, uuid, TestStepResult(name=_title(step), start=now()))
+        uuid, shown = uuid4(), TestStepResult(name=_title(step), start=now())
+        reporter.start_step(None, uuid, shown)
         state.begun.append(step)
         state.current = (uuid, step.type)
         if step.datatable is not None:
             table = "\n".join("| " + " | ".join(row) + " |" for row in step.datatable.raw())
-            allure.attach(table, "table", AttachmentType.TEXT)
+            state.texts.append(StepText(shown, "table", table))
         if step.docstring is not None:
-            allure.attach(step.docstring, "text", AttachmentType.TEXT)
+            state.texts.append(StepText(shown, "text", step.docstring))
 
     @_never_raises
     def pytest_bdd_after_step(self, request: pytest.FixtureRequest) -> None:
@@ -306,7 +332,9 @@ class AllureBridge:
     ) -> Generator[None, pytest.TestReport, pytest.TestReport]:
         """Correct the status if the verdict, or the phase that raised, says more than the exception type."""
         report = yield
-        self._correct(item, call)
+        self._correct(item, call, report)
+        if call.when != "setup" or call.excinfo:  # a traceback of the call may quote the parameters
+            self._mask(item, is_last=call.when == "teardown")
         return report
 
     @pytest.hookimpl(wrapper=True)
@@ -318,23 +346,37 @@ class AllureBridge:
             if self.concerns(item) and (result := current_test()):
                 result.status = Status.BROKEN
                 _prepend_reason(result, "the session was interrupted")
+                self._mask(item, is_last=True)
             raise
 
     @_never_raises
-    def _correct(self, item: pytest.Item, call: pytest.CallInfo[None]) -> None:
-        reporter = self.reporter
-        result = reporter.get_test(None) if reporter else None
+    def _mask(self, item: pytest.Item, is_last: bool) -> None:
+        result = current_test() if self.concerns(item) else None
         if result is None:
             return
-        if call.when == "teardown":
-            _JUDGEMENTS.pop(result.uuid, None)
-        if call.excinfo is None or result.status not in (Status.FAILED, Status.BROKEN):
+        run = _JUDGED.pop(result.uuid, None) if is_last else _JUDGED.get(result.uuid)
+        state = item.stash.get(_STATE, _ScenarioState())
+        texts, state.texts = state.texts, []
+        mask_result(result, texts, run.secrets if run else KnownSecrets())
+
+    @_never_raises
+    def _correct(self, item: pytest.Item, call: pytest.CallInfo[None], report: pytest.TestReport) -> None:
+        reporter = self.reporter
+        result = reporter.get_test(None) if reporter else None
+        if result is None or call.excinfo is None:
             return
-        judgement = _JUDGEMENTS.get(result.uuid)
+        run = _JUDGED.get(result.uuid) if call.when != "teardown" else None
+        judgement, explanation = (run.judgement, run.explanation) if run else (None, "")
         state = item.stash.get(_STATE, None)
-        if call.when != "teardown" and judgement is not None and judgement.verdict is not Verdict.PASS:
+        if result.status not in (Status.FAILED, Status.BROKEN):
+            if explanation and hasattr(report, "wasxfail"):
+                _explain(result, f"expected to fail: {report.wasxfail}", explanation, report)
+        elif judgement is not None and judgement.verdict is not Verdict.PASS:
             result.status = Status.FAILED if judgement.verdict is Verdict.FAIL else Status.BROKEN
-            _prepend_reason(result, f"verdict {judgement.verdict}: {judgement.reason}")
+            if explanation:
+                _explain(result, f"verdict {judgement.verdict}", explanation, report)
+            else:
+                _prepend_reason(result, f"verdict {judgement.verdict}: {judgement.reason}")
             details, deciding = result.statusDetails, judgement.deciding_result
             details.message = with_category(details.message, judgement.verdict, deciding.check if deciding else "")
         elif self.concerns(item) and (
@@ -424,6 +466,21 @@ def _scenario_of(item: pytest.Item) -> Any:
 def _title(step: Any) -> str:
     # While a scenario runs, the name of a step is the text of its definition.
     return f"{step.keyword} {getattr(step, 'written', step.name)}".strip()
+
+
+def _explain(result: TestResult, heading: str, explanation: str, report: pytest.TestReport) -> None:
+    """Show the opening of ``explanation``, which is the terminal's text, as the message, and the rest as the trace.
+
+    Allure 3 repeats the first line of a message above the trace, so that line is only a ``heading``.
+    """
+    opening, _, rest = explanation.partition("\n\n")
+    if report.longreprtext.startswith(opening):  # see show_failure_text: no traceback would add anything
+        trace = report.longreprtext.removeprefix(opening).lstrip("\n")
+        for step in all_steps(result):
+            step.statusDetails = None
+    else:
+        trace = f"{rest}\n\n{report.longreprtext}"
+    result.statusDetails = StatusDetails(message=f"{heading}\n{opening.partition(': ')[2]}", trace=trace)
 
 
 def _prepend_reason(result: TestResult, reason: str) -> None:

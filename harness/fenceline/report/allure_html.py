@@ -16,12 +16,14 @@ from collections.abc import Sequence
 from contextlib import suppress
 from pathlib import Path
 from typing import Any
-from urllib.parse import quote, unquote, urlsplit
+from urllib.parse import quote
 
 from fenceline.core.errors import FencelineError
 from fenceline.core.paths import confined, plain_file, replace_file
 from fenceline.core.places import cache_dir
+from fenceline.report.allure_copy import RELATIVE_LINKS, prepare_copy
 from fenceline.report.allure_metadata import categories
+from fenceline.report.history import Figures
 
 VERSION = "3.18.0"
 INSTALL_TIMEOUT_S, GENERATE_TIMEOUT_S = 300, 300
@@ -36,6 +38,13 @@ _TREND_LINK = (
 #: Allure's program comes before its data in the page, and waits for the data only if this variable exists. Without it,
 #: the page stays empty whenever the browser pauses between the two.
 _AWAIT_DATA = "<script>window.allureReportData = {}</script>"
+#: Allure 3 cannot measure an HTML attachment in a page that was opened as a file, and leaves it 150 px high.
+_TALL_FRAMES = '<style>iframe[title="HTML attachment"] { min-height: 420px }</style>'
+#: Jenkins' default Content-Security-Policy blocks the scripts of an archived page, which would then stay empty.
+_NO_SCRIPTS = (
+    "<noscript><p>This report needs JavaScript, which the browser or the server has blocked. "
+    "Download the whole folder, and open the report there.</p></noscript>"
+)
 #: The key that we add to an entry of the history, so that a second report of the same results replaces the first.
 _DIGEST = "fencelineResults"
 RESULTS = "allure-results"  # the conventional name of pytest's --alluredir
@@ -60,11 +69,11 @@ def results_folder(chosen: str | None, base: Path) -> Path:
     )
 
 
-def allure_html(results: Path, target: Path, trend: Path | None = None) -> Path:
+def allure_html(results: Path, target: Path, trend: Path | None = None, runs: Sequence[Figures] = ()) -> Path:
     """Generate the report ``target`` from ``results``, and return its path. Its first page links to the page ``trend``.
 
     The history for Allure's trends is kept next to it. Links to run folders are relative, so that both can be moved
-    together.
+    together. ``runs`` are those of Fenceline's history.
 
     Raises:
         NoAllure: If Node is missing, the package cannot be installed, or Allure fails.
@@ -75,8 +84,8 @@ def allure_html(results: Path, target: Path, trend: Path | None = None) -> Path:
     history = plain_file(target.absolute().with_suffix(".history.jsonl"))
     program = _installed_program()
     with tempfile.TemporaryDirectory(prefix="fl-allure-") as scratch:
-        linked = _copy_with_relative_links(results, Path(scratch) / RESULTS, target.absolute().parent)
-        digest = hashlib.sha256(" ".join(sorted(os.listdir(linked))).encode()).hexdigest()
+        digest = hashlib.sha256(" ".join(sorted(os.listdir(results))).encode()).hexdigest()
+        linked = prepare_copy(results, Path(scratch) / RESULTS, target.absolute().parent, runs)
         working_history = Path(scratch) / "history.jsonl"
         _write_history(working_history, [entry for entry in _read_history(history) if entry.get(_DIGEST) != digest])
         # Allure 3 reads categories from its configuration, and not from the results.
@@ -101,10 +110,10 @@ def allure_html(results: Path, target: Path, trend: Path | None = None) -> Path:
         page = Path(scratch) / "report" / "index.html"
         if not page.is_file():
             raise NoAllure(f"no Allure report: allure {VERSION} reported success, but wrote no index.html")
-        text = _ANALYTICS.sub("", page.read_text()).replace("</head>", f"{_AWAIT_DATA}</head>", 1)
-        if trend is not None:
-            link = _TREND_LINK.format(quote(os.path.relpath(trend, target.parent)))
-            text = re.sub("<body[^>]*>", lambda body: body[0] + link, text, count=1)
+        text = _ANALYTICS.sub("", page.read_text(encoding="utf-8"))
+        text = text.replace("</head>", f"{_AWAIT_DATA}{RELATIVE_LINKS}{_TALL_FRAMES}</head>", 1)
+        link = _TREND_LINK.format(quote(os.path.relpath(trend, target.parent))) if trend else ""
+        text = re.sub("<body[^>]*>", lambda body: body[0] + link + _NO_SCRIPTS, text, count=1)
         replace_file(target, text)
         entries = _read_history(working_history)
         _write_history(history, [*entries[:-1], *(entry | {_DIGEST: digest} for entry in entries[-1:])])
@@ -124,27 +133,6 @@ def _read_history(path: Path) -> list[dict[str, Any]]:
 
 def _write_history(path: Path, entries: list[dict[str, Any]]) -> None:
     replace_file(path, "".join(f"{json.dumps(entry)}\n" for entry in entries))
-
-
-def _copy_with_relative_links(results: Path, copy: Path, base: Path) -> Path:
-    """Copy ``results`` to ``copy``, making the links to files relative to the folder ``base``."""
-    copy.mkdir()
-    for path in sorted(results.iterdir()):
-        if not confined(results, path.name).is_file():
-            continue
-        if not path.name.endswith("-result.json"):
-            shutil.copyfile(path, copy / path.name)  # Allure reads no symbolic links
-            continue
-        text = path.read_text()
-        with suppress(ValueError):  # leave a malformed file for Allure to handle
-            result = json.loads(text)
-            for link in result.get("links", ()):
-                parts = urlsplit(link.get("url", ""))
-                if parts.scheme == "file":
-                    link["url"] = quote(os.path.relpath(unquote(parts.path), base))
-            text = json.dumps(result)
-        (copy / path.name).write_text(text)
-    return copy
 
 
 def _installed_program() -> Path:

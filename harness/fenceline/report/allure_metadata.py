@@ -28,7 +28,7 @@ _SERVICES = (
 )
 #: The name of a percentile gate as a check.
 GATE_CHECK = "percentile gate"
-#: The end of the message of a scenario that passed, but has a regression.
+#: The end of the message of a scenario that fails only because of a regression.
 SLOWER_TAG = "[category SLOWER]"
 ENVIRONMENT_FILE = "environment.properties"
 #: The first entry of the environment. In Allure 2, the value from environment.xml replaces the one from that file.
@@ -58,7 +58,7 @@ def categories() -> list[dict[str, Any]]:
         "UNKNOWN: the evidence does not decide": _tag(Verdict.UNKNOWN),
         "INVALID: a precondition did not hold, or a fault had no effect": _tag(Verdict.INVALID),
         "BROKEN: the harness or its host failed": _tag(Verdict.BROKEN),
-        "SLOWER: passed, but the downtime has grown": SLOWER_TAG,
+        "SLOWER: the downtime has grown since earlier builds": SLOWER_TAG,
     }
     # Allure 2 matches the whole message with Java's regular expressions, and Allure 3 searches with JavaScript's.
     return [

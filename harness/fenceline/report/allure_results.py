@@ -11,50 +11,41 @@ from __future__ import annotations
 
 import json
 from collections import defaultdict
-from collections.abc import Iterable, Sequence
-from contextlib import suppress
+from collections.abc import Sequence
 from pathlib import Path
 from typing import Any
-from urllib.parse import unquote, urlsplit
 
 from allure_commons.model2 import Status
-from allure_commons.types import LabelType
 from allure_commons.utils import md5
 
 from fenceline.core.paths import replace_file
 from fenceline.core.repetition import OUT_OF_TIME
 from fenceline.model.verdict import Verdict
-from fenceline.report.allure_metadata import SLOWER_TAG, write_downtimes
+from fenceline.report.allure_files import (
+    FIGURES_LABEL,
+    GATED_FOLDER,
+    RUN_FOLDER,
+    RUN_LABEL,
+    TITLE_LABEL,
+    Result,
+    hidden_parameter,
+    label_of,
+    list_downtimes,
+    rank,
+    read_results,
+    run_folders,
+    with_status,
+)
+from fenceline.report.allure_trend import show_trend
+from fenceline.report.attachments import Attachment, save_evidence
 from fenceline.report.history import Figures
 from fenceline.report.overview import Row, overview, seconds_text
 from fenceline.report.stats import Duration
 
-#: The content of a file ``*-result.json``: https://allurereport.org/docs/how-it-works-test-result-file/
-Result = dict[str, Any]
-
-RUN_LABEL = "fenceline run"
 #: The parameters that distinguish the runs of one scenario.
 REPETITION, POINT = "repetition", "injection point"
-_FIGURES_LABEL, _TITLE_LABEL = "downtime", "scenario"
-_WORST_FIRST = (Status.FAILED, Status.BROKEN, Status.UNKNOWN, Status.SKIPPED, Status.PASSED)
-_SUITE_LABELS = (LabelType.PARENT_SUITE, LabelType.SUITE, LabelType.SUB_SUITE)
-
-
-def read_results(folder: Path) -> dict[Path, Result]:
-    """Return the results in ``folder`` by file. Unreadable ones are left for Allure to report."""
-    results = {}
-    for path in sorted(folder.glob("*-result.json")):
-        with suppress(OSError, ValueError):
-            if isinstance(result := json.loads(path.read_bytes()), dict):
-                results[path] = result
-    return results
-
-
-def run_folders(results: Iterable[Result]) -> list[Path]:
-    """Return the run folders that ``results`` link to."""
-    urls = (urlsplit(link.get("url", "")) for result in results for link in result.get("links", ()))
-    targets = (Path(unquote(url.path)) for url in urls if url.scheme == "file")
-    return [target if target.is_dir() else target.parent for target in targets]
+#: The worst run of a scenario has its evidence attached. So have this many further runs that did not pass.
+_MORE_RUNS_WITH_EVIDENCE = 2
 
 
 def timing(start_ms: int, downtime: Duration | None) -> dict[str, int]:
@@ -90,7 +81,7 @@ def merge_runs(folder: Path, history: Sequence[Figures]) -> None:
         OSError: If a file cannot be written. No run is lost then.
     """
     earlier = read_results(folder)
-    runs = {path: earlier.pop(path) for path, result in list(earlier.items()) if _label(result, RUN_LABEL)}
+    runs = {path: earlier.pop(path) for path, result in list(earlier.items()) if label_of(result, RUN_LABEL)}
     if not runs:
         return
     scenarios: dict[str, list[Path]] = defaultdict(list)
@@ -98,11 +89,14 @@ def merge_runs(folder: Path, history: Sequence[Figures]) -> None:
         scenarios[_history_id(runs[path])].append(path)
     rows = overview(history, only=run_folders(runs.values())).rows
     begun_ms = min(run["start"] for run in runs.values())
+    gates = [run for run in runs.values() if run_folders([run], GATED_FOLDER)]
     for history_id, paths in scenarios.items():
         own = [runs[path] for path in paths]
         own = [run for run in own if OUT_OF_TIME not in run.get("statusDetails", {}).get("message", "")] or own
         row = _row_of(own, rows)
-        result = _merged(own, row)
+        result = _merged(own, row, folder)
+        for gate in gates:
+            result = _with_gate(result, gate)
         if row:
             _show_figures(result, row)
             result |= timing(begun_ms + rows.index(row), row.downtime)  # Allure sorts by start, so the worst is first
@@ -110,15 +104,8 @@ def merge_runs(folder: Path, history: Sequence[Figures]) -> None:
         for path in paths[1:]:
             path.unlink()
         supersede(earlier, history_id, result.get("start"))
-    write_downtimes(folder, _downtimes(read_results(folder).values()))
-
-
-def _label(result: Result, name: str) -> str:
-    return next((label.get("value", "") for label in result.get("labels", ()) if label.get("name") == name), "")
-
-
-def _rank(result: Result) -> int:
-    return _WORST_FIRST.index(result.get("status", Status.UNKNOWN))
+    list_downtimes(folder)
+    show_trend(folder, history)
 
 
 def _scenario_parameters(run: Result) -> list[dict[str, Any]]:
@@ -156,23 +143,44 @@ def _downtime_of(run: Result, row: Row | None) -> Duration | None:
     return next((figures.failover for figures in row.latest.runs if figures.folder in folders), None) if row else None
 
 
-def _merged(runs: list[Result], row: Row | None) -> Result:
-    """Return the worst of ``runs`` without times. If there are several, each becomes a step, worst first."""
-    runs = sorted(runs, key=lambda run: (_rank(run), -(_downtime_of(run, row) or Duration(0.0)).at_most_s))
-    worst = runs[0]
+def _merged(runs: list[Result], row: Row | None, folder: Path) -> Result:
+    """Return the worst of ``runs`` without times. If there are several, each becomes a step, worst first.
+
+    Their evidence is copied into ``folder``.
+    """
+    runs = sorted(runs, key=lambda run: (rank(run), -(_downtime_of(run, row) or Duration(0.0)).at_most_s))
+    worst, *others = runs
     result = {key: value for key, value in worst.items() if key not in ("start", "stop", "titlePath")}
     result |= {"historyId": _history_id(worst), "testCaseId": _case_id(worst)}
-    result["parameters"] = _scenario_parameters(worst)
-    # Allure 3 lists groups first, and folds those without a failure. So the scenarios that passed are in no group.
-    result["labels"] = [label for label in worst["labels"] if label["name"] not in (RUN_LABEL, *_SUITE_LABELS)]
-    if worst.get("status") != Status.PASSED:
-        group = "skipped" if worst.get("status") == Status.SKIPPED else "did not pass"
-        result["labels"].append({"name": LabelType.PARENT_SUITE, "value": group})
-    if len(runs) > 1:
+    result["parameters"] = [item for item in _scenario_parameters(worst) if item["name"] != RUN_FOLDER]
+    result["parameters"] += [hidden_parameter(RUN_FOLDER, run) for run in run_folders(runs)]
+    result["labels"] = [label for label in worst["labels"] if label["name"] != RUN_LABEL]
+    result["attachments"] = _with_evidence(worst, folder)
+    if others:
         result["steps"] = [_as_step(run, _downtime_of(run, row)) for run in runs]
+        result["steps"][0] |= {"statusDetails": {}, "attachments": []}  # the result itself has them
         result["links"] = list({link.get("url"): link for run in runs for link in run.get("links", ())}.values())
-        result["attachments"] = []
-    return result
+        for run, step in zip(others[:_MORE_RUNS_WITH_EVIDENCE], result["steps"][1:], strict=False):
+            if run.get("status") != Status.PASSED:
+                step["attachments"] = _with_evidence(run, folder)
+    return with_status(result, worst.get("status", Status.UNKNOWN))
+
+
+def _with_evidence(run: Result, folder: Path) -> list[Attachment]:
+    """Return the attachments of ``run``, after its evidence has been copied into ``folder``."""
+    has_passed = run.get("status") == Status.PASSED
+    evidence = [each for run_folder in run_folders([run]) for each in save_evidence(run_folder, folder, has_passed)]
+    return [*evidence, *run.get("attachments", ())]
+
+
+def _with_gate(result: Result, gate: Result) -> Result:
+    """Return ``result`` with the status of ``gate``, if that is a percentile gate of its scenario and is worse."""
+    is_own = set(run_folders([gate], GATED_FOLDER)) <= set(run_folders([result]))
+    if not is_own or rank(gate) >= rank(result):
+        return result
+    details = result.get("statusDetails", {})
+    message = "\n".join(filter(None, (details.get("message"), gate["statusDetails"]["message"])))
+    return with_status(result, gate["status"]) | {"statusDetails": details | {"message": message}}
 
 
 def _as_step(run: Result, downtime: Duration | None) -> Result:
@@ -196,24 +204,8 @@ def _show_figures(result: Result, row: Row) -> None:
     # The history does not know of a repetition that failed before its run began.
     if row.change_s is not None and (row.change_s > 0 or result.get("status") == Status.PASSED):
         parts.append(f"change {row.cells['Change']}")
-    if row.regression:
-        parts.append(f"▲\N{NO-BREAK SPACE}SLOWER since {row.regression.since}, was {row.regression.before_s:.2f} s")
-        details = result.setdefault("statusDetails", {})
-        details["message"] = f"{row.regression}\n{details.get('message') or SLOWER_TAG}"
     figures = ", ".join(parts)
     # Unlike the row's title, the result's name has the placeholders of an outline filled in.
     title = result["name"].removesuffix(f" ({row.series.topology})") + f" ({row.context})"
-    result["name"] = f"{figures}\N{EM SPACE}{title}"
-    result["labels"] += [{"name": _FIGURES_LABEL, "value": figures}, {"name": _TITLE_LABEL, "value": title}]
-
-
-def _downtimes(results: Iterable[Result]) -> list[tuple[str, str]]:
-    """Return (title, figures) for the latest result of each scenario, worst first."""
-    by_start = sorted(results, key=lambda result: result.get("start", 0))
-    latest = {result["historyId"]: result for result in by_start if _label(result, _FIGURES_LABEL)}
-    lines = []
-    for result in sorted(latest.values(), key=lambda result: (_rank(result), result.get("start", 0))):
-        status = result.get("status", Status.UNKNOWN)
-        mark = "" if status == Status.PASSED else f"{status.upper()}: "
-        lines.append((mark + _label(result, _TITLE_LABEL), _label(result, _FIGURES_LABEL)))
-    return lines
+    result["name"] = f"{title}\N{EM SPACE}{figures}"
+    result["labels"] += [{"name": FIGURES_LABEL, "value": figures}, {"name": TITLE_LABEL, "value": title}]

@@ -8,9 +8,10 @@ import re
 import xml.etree.ElementTree as ET
 from pathlib import Path
 from typing import Any
-from urllib.parse import unquote, urlsplit
+from urllib.parse import urlsplit
 
 from fenceline.core.paths import create_file
+from fenceline.report.allure_files import GATED_FOLDER, RUN_FOLDER, WITHOUT_TREND, hidden_parameter
 
 _MAX_FILE_BYTES = 16 * 2**20
 #: The elements and attributes that ``fenceline.report.drawing.svg`` draws with. None of them runs or loads anything.
@@ -69,8 +70,9 @@ def _read(path: Path) -> bytes:
 def import_allure_results(source: Path, target: Path, run_folders: dict[str, Path]) -> None:
     """Copy the Allure results in ``source`` to ``target``, without anything that a browser would run or load.
 
-    HTML attachments become plain text, and pictures go through ``safe_svg``. A link is kept if it leads to the web or
-    to one of the run folders. No file in ``target`` is replaced. Copied attachments are deleted from ``source``.
+    HTML attachments become plain text, and pictures go through ``safe_svg``. A link is kept if it leads to the web,
+    and a result may name only the ``run_folders``. No file in ``target`` is replaced. Copied attachments are deleted
+    from ``source``.
 
     Args:
         source: The results of a worker. It need not exist.
@@ -88,10 +90,14 @@ def import_allure_results(source: Path, target: Path, run_folders: dict[str, Pat
         if not isinstance(value, dict):
             return value
         result = {key: cleaned(item) for key, item in value.items() if not key.endswith("Html")}
+        result.pop(WITHOUT_TREND, None)
         if isinstance(result.get("description"), str):  # Markdown, which may hold HTML, links and images
             result["description"] = html.escape(result["description"], quote=False).replace("[", "&#91;")
         if "links" in result:
-            result["links"] = [safe for link in _objects(result["links"]) if (safe := _safe_link(link, run_folders))]
+            result["links"] = [link for link in _objects(result["links"]) if _is_web_link(link)]
+        if "parameters" in result:
+            parameters = (_local_parameter(parameter, run_folders) for parameter in _objects(result["parameters"]))
+            result["parameters"] = list(filter(None, parameters))
         if "attachments" in result:
             result["attachments"] = [
                 safe
@@ -112,15 +118,16 @@ def _objects(value: Any) -> list[dict[str, Any]]:
     return value
 
 
-def _safe_link(link: dict[str, Any], run_folders: dict[str, Path]) -> dict[str, Any] | None:
-    url = urlsplit(str(link.get("url")))
-    if url.scheme in ("http", "https"):
-        return link
-    folder = next((run_folders[part] for part in unquote(url.path).split("/") if part in run_folders), None)
-    if folder is None:
-        return None
-    page = folder / "report.html"
-    return link | {"url": (page if page.is_file() else folder).resolve().as_uri()}
+def _is_web_link(link: dict[str, Any]) -> bool:
+    return urlsplit(str(link.get("url"))).scheme in ("http", "https")
+
+
+def _local_parameter(parameter: dict[str, Any], run_folders: dict[str, Path]) -> dict[str, Any] | None:
+    """The files in a result's run folder get attached, so a worker must not choose a folder of this host."""
+    if parameter.get("name") not in (RUN_FOLDER, GATED_FOLDER):
+        return parameter
+    folder = run_folders.get(Path(str(parameter.get("value"))).name)
+    return hidden_parameter(parameter["name"], folder) if folder else None
 
 
 def _import_attachment(attachment: dict[str, Any], source: Path, target: Path) -> dict[str, Any] | None:

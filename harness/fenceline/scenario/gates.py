@@ -132,7 +132,13 @@ class GateChecker:
             elif test in self._last_runs:
                 self._record(session.config, self._last_runs[test], verdict)
             session.testscollected += 1  # for pytest's progress
-            _report(session.config, f"{test} p{gate.percent} at most {gate.limit_s:g} s", verdict, text)
+            _report(
+                session.config,
+                f"{test} p{gate.percent} at most {gate.limit_s:g} s",
+                verdict,
+                text,
+                self._last_runs.get(test),
+            )
         return result
 
     def _record(self, config: pytest.Config, folder: Path, verdict: Verdict) -> None:
@@ -154,7 +160,7 @@ class GateChecker:
             terminalreporter.write_line("\n".join(self._lines))
 
 
-def _report(config: pytest.Config, nodeid: str, verdict: Verdict, text: str) -> None:
+def _report(config: pytest.Config, nodeid: str, verdict: Verdict, text: str, last_run: Path | None) -> None:
     from fenceline.report.allure_bridge import report_gate
 
     location = nodeid.partition("::")[0], None, nodeid.partition("::")[2]
@@ -164,4 +170,4 @@ def _report(config: pytest.Config, nodeid: str, verdict: Verdict, text: str) -> 
         outcome: Literal["failed", "passed"] = "failed" if has_failed else "passed"
         report = pytest.TestReport(nodeid, location, {}, outcome, text if has_failed else None, when)
         config.hook.pytest_runtest_logreport(report=report)
-    report_gate(nodeid, verdict, text)
+    report_gate(nodeid, verdict, text, last_run)

@@ -108,7 +108,7 @@ def report_result(item: pytest.Item, context: ScenarioContext, judgement: Judgem
     except Exception as error:  # a rendering error must not cost the verdict
         reraise_interrupt(error)
         progress.notice(f"no report.html in the run folder: {error!r}")
-    attach_run(folder, judgement, item.stash.get(FAILURE_TEXT, ""))
+    attach_run(folder, judgement, item.stash.get(FAILURE_TEXT, ""), context.run.log.secrets)
 
 
 def _result_line(item: pytest.Item, context: ScenarioContext, judgement: Judgement, failed: bool) -> str:

@@ -27,6 +27,7 @@ from fenceline.chaos.workers.pool import Job
 from fenceline.chaos.workers.remote_scenarios import pack_project
 from fenceline.cli.commands.nightly import write_reports
 from fenceline.model.verdict import Verdict
+from fenceline.report.allure_files import RUN_FOLDER, WITHOUT_TREND, hidden_parameter, run_folders
 from fenceline.report.coverage import coverage_svg
 from fenceline.report.untrusted import import_allure_results, safe_svg
 from tests.chaos.campaign_helpers import NO_BASELINE, PLAN, generator_for
@@ -211,6 +212,8 @@ def test_allure_results_arrive_without_active_content(tmp_path):
             {
                 "descriptionHtml": SCRIPT,
                 "links": [{"url": f"javascript:{SCRIPT}"}, {"url": "file:///there/run/report.html"}],
+                "parameters": [hidden_parameter(RUN_FOLDER, folder) for folder in ("/there/run", tmp_path)],
+                WITHOUT_TREND: {"name": SCRIPT},
                 "steps": [
                     {
                         "attachments": [
@@ -227,7 +230,8 @@ def test_allure_results_arrive_without_active_content(tmp_path):
     files = {path.name: path.read_text() for path in target.iterdir()}
     assert sorted(files) == ["a-attachment.svg", "b-attachment.txt", "c-result.json"]
     assert SCRIPT not in "".join(files.values()) and files["b-attachment.txt"] == "single mount\n"
-    assert json.loads(files["c-result.json"])["links"] == [{"url": (tmp_path / "run").as_uri()}]
+    result = json.loads(files["c-result.json"])
+    assert not result["links"] and run_folders([result]) == [tmp_path / "run"]
 
 
 @pytest.mark.integration

@@ -10,10 +10,9 @@ import os
 from datetime import datetime
 from importlib.metadata import version
 from pathlib import Path
-from typing import Any
 
 from allure_commons.logger import AllureFileLogger
-from allure_commons.model2 import Attachment, Label, Link, Parameter, Status, StatusDetails, TestResult
+from allure_commons.model2 import Attachment, Label, Parameter, Status, StatusDetails, TestResult
 from allure_commons.types import AttachmentType, LabelType
 from allure_commons.utils import uuid4
 
@@ -22,13 +21,11 @@ from fenceline.chaos.results.summary import CONCLUSIVE_TEST, CampaignSummary, Ca
 from fenceline.core.distribution import DISTRIBUTION
 from fenceline.model.documents import parse_yaml
 from fenceline.model.verdict import Verdict
+from fenceline.report.allure_files import RUN_FOLDER, hidden_parameter, read_results
 from fenceline.report.allure_metadata import ENVIRONMENT_FILE, with_category, write_metadata
-from fenceline.report.allure_results import downtime_text, read_results, supersede, timing
-from fenceline.report.attachments import MAX_PICTURE_BYTES
-from fenceline.report.run_page import PAGE
+from fenceline.report.allure_results import downtime_text, supersede, timing
+from fenceline.report.attachments import save_attachment, save_evidence, save_timeline
 from fenceline.report.stats import run_failover_time
-from fenceline.report.timeline import SVG_FILE
-from fenceline.report.untrusted import safe_svg
 
 _CAMPAIGN_LABEL = "campaign"
 
@@ -43,8 +40,8 @@ def write_allure(summary: CampaignSummary, results: Path) -> None:
     for path, result in earlier.items():
         if {"name": _CAMPAIGN_LABEL, "value": summary.name} in result.get("labels", ()):  # it was resumed
             path.unlink()
-    causes = (_cause_result(summary, cause, logger) for cause in summary.causes)
-    for test in (*causes, *(_result(summary, episode, logger) for episode in summary.episodes)):
+    causes = (_cause_result(summary, cause, results) for cause in summary.causes)
+    for test in (*causes, *(_result(summary, episode, results) for episode in summary.episodes)):
         logger.report_result(test)
         supersede(earlier, test.historyId, test.start)
     if summary.inconclusive_reason:
@@ -69,7 +66,7 @@ def _labels(summary: CampaignSummary) -> list[Label]:
     ]
 
 
-def _cause_result(summary: CampaignSummary, cause: CauseSummary, logger: AllureFileLogger) -> TestResult:
+def _cause_result(summary: CampaignSummary, cause: CauseSummary, results: Path) -> TestResult:
     identity, worst = hashlib.md5(cause.name.encode(), usedforsecurity=False).hexdigest(), cause.findings[0]
     has_failed = cause.state is FindingState.FAILED
     message = with_category(cause.message, Verdict.FAIL, worst.unaccepted[0].invariant) if has_failed else cause.message
@@ -84,7 +81,10 @@ def _cause_result(summary: CampaignSummary, cause: CauseSummary, logger: AllureF
         statusDetails=StatusDetails(known=not has_failed, message=message, trace=cause.text),
         labels=[*_labels(summary), Label(LabelType.SUITE, "causes"), Label(LabelType.TAG, f"{cause.state} finding")],
     )
-    _add_run(result, worst.case.folder, logger)
+    if worst.case.folder:
+        result.parameters.append(Parameter(**hidden_parameter(RUN_FOLDER, worst.case.folder)))
+        evidence = save_evidence(Path(worst.case.folder), results, has_passed=False)
+        result.attachments = [Attachment(**each) for each in evidence]
     return result
 
 
@@ -92,12 +92,12 @@ def _start_ms(episode: Episode) -> int:
     return round(datetime.fromisoformat(episode.begun).timestamp() * 1000)
 
 
-def _result(summary: CampaignSummary, episode: Episode, logger: AllureFileLogger) -> TestResult:
+def _result(summary: CampaignSummary, episode: Episode, results: Path) -> TestResult:
     schedule, outcome = parse_yaml(episode.schedule), episode.outcome
     topology, profile, seed = schedule["topology"], schedule.get("profile", "by hand"), schedule.get("seed", 0)
     name = f"chaos.{topology}: {profile}, seed {seed}"
     # The seed alone does not determine the schedule: the profile may have been edited.
-    identity = hashlib.md5(episode.schedule.encode(), usedforsecurity=False).hexdigest()
+    identity = hashlib.md5(episode.shown_schedule.encode(), usedforsecurity=False).hexdigest()
     downtime = run_failover_time(outcome.failovers, outcome.verdict is Verdict.PASS) if outcome else None
     status, message = summary.status_of(episode)
     result = TestResult(
@@ -116,34 +116,16 @@ def _result(summary: CampaignSummary, episode: Episode, logger: AllureFileLogger
             Label(LabelType.STORY, profile),
         ],
     )
-    result.attachments.append(_attach(episode.schedule.encode(), "schedule", AttachmentType.YAML, logger))
+    attachments = [save_attachment(results, "schedule", episode.shown_schedule, AttachmentType.YAML)]
     result.status = str(status)  # The values of EpisodeStatus are Allure's.
     if outcome and (outcome.is_broken or not outcome.failed):
         message = with_category(message, Verdict.BROKEN if outcome.is_broken else outcome.verdict)
     result.statusDetails = StatusDetails(message=message)
     if outcome is not None:
         result.labels.append(Label("verdict", str(outcome.verdict)))
-        _add_run(result, outcome.folder, logger)
+    if outcome is not None and outcome.folder:
+        result.parameters.append(Parameter(**hidden_parameter(RUN_FOLDER, outcome.folder)))
+        if result.status != Status.PASSED:  # a night has hundreds of episodes that pass
+            attachments += save_timeline(Path(outcome.folder), results)
+    result.attachments = [Attachment(**each) for each in attachments]
     return result
-
-
-def _add_run(result: TestResult, folder: str, logger: AllureFileLogger) -> None:
-    """Add a link to the run in ``folder``, and its timeline."""
-    if folder:
-        run = Path(folder)
-        target, name = (run / PAGE, "viewer") if (run / PAGE).is_file() else (run, "folder")
-        result.links.append(Link("link", target.resolve().as_uri(), f"run {name} {run.name}"))
-        if picture := _timeline(run):
-            result.attachments.append(_attach(picture, "timeline", AttachmentType.SVG, logger))
-
-
-def _timeline(run: Path) -> bytes:
-    """Return the run's timeline as SVG. It is empty if the file is missing or too large."""
-    picture = safe_svg(run / SVG_FILE).encode()
-    return picture if len(picture) <= MAX_PICTURE_BYTES else b""
-
-
-def _attach(body: bytes, name: str, kind: Any, logger: AllureFileLogger) -> Attachment:
-    source = f"{uuid4()}-attachment.{kind.extension}"
-    logger.report_attached_data(body, source)
-    return Attachment(name, source, kind.mime_type)

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import argparse
 from collections.abc import Iterator
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from pathlib import Path
 from typing import TYPE_CHECKING
 
@@ -16,6 +16,7 @@ from fenceline.core.paths import confined, write_output
 if TYPE_CHECKING:
     import sqlite3
 
+    from fenceline.report.history import Figures
     from fenceline.report.overview import Overview
 
 
@@ -61,9 +62,12 @@ def report(args: argparse.Namespace) -> int:
     """Add new runs to the history database, and write an HTML page of all its runs, and the Allure report."""
     from fenceline.report import history
     from fenceline.report.allure_html import NoAllure, allure_html, results_folder
+    from fenceline.report.allure_trend import show_trend
     from fenceline.report.history_page import history_page
+    from fenceline.report.old_runs import make_all_publishable
 
     base = _runs_of_history(args)
+    make_all_publishable(base if args.runs_dir else base.parent, log_progress)
     target = Path(args.output) if args.output else confined(base.parent, "history.html")
     with _updated_history(args) as db:
         runs = history.runs(db)
@@ -71,7 +75,9 @@ def report(args: argparse.Namespace) -> int:
     write_output(target, history_page(runs, target.parent.resolve()))
     print(target)
     try:
-        print(allure_html(results_folder(args.allure, base.parent), confined(target.parent, "allure.html"), target))
+        results = results_folder(args.allure, base.parent)
+        show_trend(results, runs)  # in place, because a plain `allure generate` may follow
+        print(allure_html(results, confined(target.parent, "allure.html"), target, runs))
     except NoAllure as error:
         if args.allure:
             raise
@@ -91,8 +97,19 @@ def trend(args: argparse.Namespace) -> int:
                 history.accept(db, regression.first_run)
                 log_progress(f"accepted: {row.title}: {regression}")
             table = _current_overview(db)
+        if args.accept:
+            _update_allure_results(_runs_of_history(args), history.runs(db))
     print(table.markdown() if args.markdown else table.text())
     return int(args.fail_on_regression and bool(table.regressions))
+
+
+def _update_allure_results(base: Path, runs: list[Figures]) -> None:
+    """An accepted regression no longer fails the results in the default folder, if there are any."""
+    from fenceline.report.allure_html import NoAllure, results_folder
+    from fenceline.report.allure_trend import show_trend
+
+    with suppress(NoAllure):
+        show_trend(results_folder(None, base.parent), runs)
 
 
 def _current_overview(db: sqlite3.Connection) -> Overview:
