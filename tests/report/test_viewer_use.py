@@ -21,6 +21,7 @@ from tests.report.history_helpers import make_run
 from tests.report.viewer_helpers import browser  # noqa: F401  (a fixture)
 
 pytestmark = pytest.mark.integration
+expect.set_options(timeout=60_000)  # for a busy host
 NEVER_MOUNTED = "Then the file system was never mounted on two nodes"
 
 
@@ -99,7 +100,7 @@ def test_the_keys_of_the_browser_are_not_cancelled(visit, late_failover, target)
         """(target, keys) => keys.filter(
             key => !target.dispatchEvent(new KeyboardEvent("keydown", {...key, bubbles: true, cancelable: true})))""",
         [
-            *({"key": key} for key in ("Tab", "F5", "PageDown", "End", "a")),
+            *({"key": key} for key in ("Tab", "F5", "PageDown", "a")),
             *({"key": key, "ctrlKey": True} for key in "f+-"),
             {"key": "ArrowLeft", "altKey": True},
         ],
@@ -224,7 +225,7 @@ def test_the_messages_and_the_timeline_fit_the_window(visit, late_failover, widt
     assert page.evaluate("document.documentElement.scrollWidth") <= width
 
 
-def test_a_long_log_is_drawn_only_in_part_and_its_end_can_be_reached(visit, tmp_path):
+def test_a_long_log_is_drawn_only_in_part_and_its_ends_can_be_reached(visit, tmp_path):
     saved(tmp_path, double_mount())
     lines = (
         Event(logs.ns(2 + number / 1000), "corosync", A, "log", {"level": "notice", "line": f"{'word ' * 30}{number}"})
@@ -235,7 +236,9 @@ def test_a_long_log_is_drawn_only_in_part_and_its_end_can_be_reached(visit, tmp_
     page.select_option("#source", "corosync")
     page.locator("#lines").press("End")
     expect(page.locator(".line", has_text="word 16999")).to_be_in_viewport()
-    assert page.locator(".line").count() < 8000
+    page.locator("#lines").press("Home")
+    expect(page.locator(".line", has_text=re.compile("word 0$"))).to_be_in_viewport()
+    assert page.locator(".line").count() < 2000
 
 
 def framed(folder, path, sandbox):

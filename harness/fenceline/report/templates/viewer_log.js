@@ -32,6 +32,12 @@ class Log {
     element("level").value = data.levels.indexOf("notice");
     this.nodeWidth = Math.max(...[...element("node").options].map((option) => option.value.length));
     for (const id of ["node", "source", "level", "search"]) element(id).addEventListener("input", () => this.filter());
+    element("lines").addEventListener("keydown", (event) => {
+      if (!["Home", "End"].includes(event.key)) return;
+      event.preventDefault(); // the browser would glide to where the end was before the blocks on the way were filled
+      this.scrollTo(event.key === "Home" ? -Infinity : Infinity);
+      if (event.key === "End") element("lines").scrollTop = element("lines").scrollHeight;
+    });
     this.observer = new IntersectionObserver(
       (entries) => entries.filter((entry) => entry.isIntersecting).forEach((entry) => this.fill(entry.target)),
       { root: element("lines"), rootMargin: "1000px 0px" },
