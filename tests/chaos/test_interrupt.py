@@ -16,6 +16,7 @@ import pytest
 from fenceline.core.interrupts import uninterrupted
 from fenceline.host import rootless
 from fenceline.machines.image.guest_image import find_image
+from fenceline.model.private_files import private_folders_in
 from tests.chaos.full_disk_helpers import FAKE_FENCELINE, PLAN
 from tests.chaos.workers.remote_scenarios_helpers import PATIENT
 from tests.chaos.workers.ssh_helpers import PASSING_SCRIPT, uri  # noqa: F401
@@ -165,7 +166,8 @@ def test_ctrl_c_twice_removes_real_machines(tmp_path):
         read_until(process, "machines on uml")
         eventually(
             lambda: (
-                sum(path.stat().st_size > 0 for path in tmp_path.rglob("consoles/*.log")) == 3
+                sum(path.stat().st_size > 0 for run in private_folders_in(tmp_path) for path in run.glob("consoles/*"))
+                == 3
                 or process.poll() is not None
             ),
             "three kernels to run",

@@ -125,7 +125,7 @@ def test_the_supervisor_log_has_no_traceback(tmp_path):
     entry = start_cluster(tmp_path)
     control.request(entry, "down")
     eventually(lambda: is_gone(entry.pid), "the supervisor to end")
-    assert "Traceback" not in (Path(entry.run) / "supervisor.log").read_text()
+    assert "Traceback" not in control.supervisor_log(entry).read_text()
 
 
 def test_sigterm_takes_the_cluster_down(tmp_path, state):

@@ -17,6 +17,7 @@ from fenceline.core.project import current_project
 from fenceline.host import process
 from fenceline.machines.reaper import reap
 from fenceline.machines.virtual.kernel_build import find_kernel
+from fenceline.model.private_files import private_folder
 from tests.clocks import eventually
 
 pytestmark = [
@@ -95,9 +96,14 @@ def test_repetitions_from_a_template_fail_like_those_from_cold(project):
     assert [each.get("forked") for each in forked + cold] == [True, True, None, None]
     assert traces(forked) == traces(cold) and len(set(traces(cold))) == 2
     assert {json.loads(path.read_text())["status"] for path in project.glob("allure/*-result.json")} == {"failed"}
-    for pattern in ("2*/consoles/*", "2*/captures/*", "2*/*.gz"):
+    for place, pattern in ((private_folder, "consoles/*"), (private_folder, "captures/*"), (Path, "*.gz")):
         contents = (
-            [path.read_bytes() for path in sorted(project.glob(f"{runs}/{pattern}"))] for runs in ("forked", "cold")
+            [
+                path.read_bytes()
+                for run in sorted(project.glob(f"{runs}/2*"))
+                for path in sorted(place(run).glob(pattern))
+            ]
+            for runs in ("forked", "cold")
         )
         assert next(contents) == next(contents) != []
     assert not list(project.glob("state/journal/*"))

@@ -286,7 +286,7 @@ def request(info: ClusterInfo, op: str, timeout_s: float = 120.0, **arguments: A
     if not info.ready:
         raise ControlError(
             f"{info.name} is still coming up; wait for `fenceline cluster up`, or follow it: "
-            f"tail -f {Path(info.run) / 'supervisor.log'}"
+            f"tail -f {supervisor_log(info)}"
         )
     try:
         with socket.socket(socket.AF_UNIX, socket.SOCK_STREAM) as sock, _short_path(info.name) as path:
@@ -295,9 +295,7 @@ def request(info: ClusterInfo, op: str, timeout_s: float = 120.0, **arguments: A
             sock.sendall(json.dumps({"op": op, **arguments}).encode() + b"\n")
             line = read_line(sock)
     except TimeoutError as error:
-        raise ControlError(
-            f"{info.name}: no answer within {timeout_s:g} s; its log: {Path(info.run) / 'supervisor.log'}"
-        ) from error
+        raise ControlError(f"{info.name}: no answer within {timeout_s:g} s; its log: {supervisor_log(info)}") from error
     except OSError as error:
         raise ControlError(
             f"{info.name}: its supervisor (pid {info.pid}) can't be reached: {error.strerror}; "
@@ -322,3 +320,10 @@ def read_line(sock: socket.socket) -> bytes:
             return b""
         chunks += chunk
     return bytes(chunks)
+
+
+def supervisor_log(info: ClusterInfo) -> Path:
+    """Return the file with the output of the cluster's background process."""
+    from fenceline.model.private_files import SUPERVISOR_LOG, private_folder
+
+    return private_folder(Path(info.run)) / SUPERVISOR_LOG

@@ -19,6 +19,7 @@ from typing import Any
 from fenceline.core.errors import ClusterError, FencelineError
 from fenceline.host.process import send, signal_child
 from fenceline.lab.control import ClusterInfo, find
+from fenceline.model.private_files import SUPERVISOR_LOG, private_folder
 
 SUPERVISOR_COMMAND = (sys.executable, "-c", "import sys; from fenceline.lab.supervisor import main; sys.exit(main())")
 
@@ -94,7 +95,7 @@ def launch(
         KeyboardInterrupt: After the cluster has been removed again.
     """
     read_end, write_end = os.pipe()
-    log = Path(spec.run) / "supervisor.log"
+    log = private_folder(Path(spec.run)) / SUPERVISOR_LOG
     with log.open("ab") as out:
         # In its own session, it gets no signal from the terminal. We forward Ctrl-C ourselves.
         child = subprocess.Popen(

@@ -26,9 +26,11 @@ PROJECT_STORE, REPORTS = ".fenceline/private", "reports"
 CLUSTER_FOLDER, CONSOLES, CAPTURES = "cluster", "consoles", "captures"
 #: The file in logs/NODE with the lines of that node's configuration, each as "PATH:TEXT".
 SETTINGS_FILE = "settings.txt"
+#: The output of the process behind `fenceline cluster up`, whose errors quote the consoles.
+SUPERVISOR_LOG = "supervisor.log"
 #: The values that ``saved_secrets.hide`` took out of the public files.
 SECRETS_FILE = "secrets.json"
-_PRIVATE_PATHS = (CLUSTER_FOLDER, CONSOLES, CAPTURES, f"logs/*/{SETTINGS_FILE}", SECRETS_FILE)
+_PRIVATE_PATHS = (CLUSTER_FOLDER, CONSOLES, CAPTURES, f"logs/*/{SETTINGS_FILE}", SUPERVISOR_LOG, SECRETS_FILE)
 _POINTER = re.compile(r"/private/(\w[\w.-]{0,99}-[0-9a-f]{12})\n")
 
 

@@ -15,6 +15,7 @@ from fenceline.model.run_folder import NAME_FILE, original_name
 _FILES = (
     r"name\.txt|(run|verdict|outcome|findings)\.json|(topology|schedule)\.yaml|(events|logs)\.jsonl|logs\.jsonl\.gz",
     r"report\.html|timeline\.(svg|png)|trace\.json\.gz|junit\.xml|soak\.csv|campaign\.(lock|sqlite(-journal)?)",
+    r"supervisor\.log",
     r"allure-results/([0-9a-f-]{32,}-\w+\.\w+|(categories|executor)\.json|environment\.(properties|xml))",
 )
 #: In a private folder: the files of an earlier release as it wrote them, before their secrets were masked.

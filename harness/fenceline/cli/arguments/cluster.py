@@ -20,7 +20,7 @@ from fenceline.machines.drivers import TIME_SCALE_OPTION
 
 _UP_EPILOG = """\
 The cluster runs in the background until `cluster down`. Ctrl-C or a failure during the start removes it again.
-Its run folder stays, with the event log and the consoles. Repetitive events are thinned out, so the log of an
+Its run folder stays, and so do its private consoles. Repetitive events are thinned out, so the log of an
 idle cluster grows by about 0.1 MB an hour.
 """
 

@@ -183,7 +183,7 @@ def _down(info: control.ClusterInfo) -> int:
     result: dict[str, Any] = control.request(info, "down", timeout_s=300.0)
     judgement = result["judgement"]
     print(f"{info.name} has been taken down")
-    print(judgement_text(judgement) if judgement else f"no verdict: see {info.run}/supervisor.log")
+    print(judgement_text(judgement) if judgement else f"no verdict: see {control.supervisor_log(info)}")
     print(f"run folder: {info.run}; judge it again: fenceline runs judge {info.run}")
     for problem in result["problems"]:
         log_progress(f"not removed: {problem}; try `fenceline reap`")
