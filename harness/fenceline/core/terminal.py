@@ -38,7 +38,8 @@ class _PrintableStream:
     def write(self, text: str) -> int:
         parts = FORMATTING.split(text) if self._keeps_formatting else [text]
         parts[::2] = map(printable, parts[::2])
-        self._stream.write("".join(parts))
+        encoding = getattr(self._stream, "encoding", None) or "utf-8"  # a terminal may be ASCII
+        self._stream.write("".join(parts).encode(encoding, "backslashreplace").decode(encoding))
         return len(text)
 
     def __getattr__(self, name: str) -> Any:
