@@ -39,7 +39,7 @@ _TREND_LINK = (
 #: the page stays empty whenever the browser pauses between the two.
 _AWAIT_DATA = "<script>window.allureReportData = {}</script>"
 #: Allure 3 cannot measure an HTML attachment in a page that was opened as a file, and leaves it 150 px high.
-_TALL_FRAMES = '<style>iframe[title="HTML attachment"] { min-height: 420px }</style>'
+_TALL_FRAMES = '<style>iframe[title="HTML attachment"] { min-height: 70vh }</style>'
 #: Jenkins' default Content-Security-Policy blocks the scripts of an archived page, which would then stay empty.
 _NO_SCRIPTS = (
     "<noscript><p>This report needs JavaScript, which the browser or the server has blocked. "
