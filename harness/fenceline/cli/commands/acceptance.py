@@ -14,7 +14,6 @@ from typing import TYPE_CHECKING
 
 from fenceline.cli.commands.cluster import log_progress
 from fenceline.core.errors import FencelineError
-from fenceline.core.places import command
 from fenceline.core.project import ADOPT_AGAIN
 
 if TYPE_CHECKING:
@@ -40,9 +39,7 @@ def adopt(args: argparse.Namespace) -> int:
     folder = Path(args.into) if args.into else default_folder(project.topology.name)
     project.write(folder)
     print_adoption(project, folder, unread_messages(file.source for file in files))
-    log_progress(
-        f"next:\n  cd {folder}\n  fenceline acceptance          # writes the report; or: {command('pytest')} features/"
-    )
+    log_progress(f"next:\n  cd {folder}\n  fenceline acceptance          # writes the report; or: pytest features/")
     return 0
 
 
