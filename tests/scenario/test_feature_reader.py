@@ -96,3 +96,9 @@ def test_a_stray_suffix_is_noticed_only_on_our_features(save, suffix):
 @pytest.mark.parametrize("suffix", ["feature", "FEATURE", "feature.bak", "feature~", "feature.j2", "md"])
 def test_backups_and_templates_are_no_misnamed_features(save, suffix):
     assert not is_misnamed_feature(save(CLEAN, f"a.{suffix}"))
+
+
+def test_an_endless_step_is_refused_without_reading_it(save):
+    path = save(CLEAN.replace("rs-01", "rs-01 " * 100_000))
+    (problem,) = feature_problems(path, read_feature(path), ())
+    assert problem.startswith(f"{path}:7: a step may have 10000 characters: shorten it") and len(problem) < 500

@@ -49,6 +49,8 @@ _DESCRIBES_CLUSTER = re.compile(r'topology|node (?:\w+ )*cluster|cluster (?:with
 _BRING_UP = 'Given the topology "TOPOLOGY" is up and "SERVICE" is answering'
 _MIN_SIMILARITY = 0.5  # the similarity from which a step is suggested
 _MAX_SIMILARITY_GAP = 0.15  # to the best suggestion
+#: The time to read a freely worded step grows with the square of its length.
+MAX_STEP_LENGTH = 10_000
 _NO_SUGGESTION = f"list of all steps: `fenceline steps [WORD]`, or {documentation('reference/steps.md')}"
 #: How much a token counts towards the similarity of two steps. Other terms count 1.
 _WEIGHTS = dict.fromkeys(ARGUMENTS, 0.4) | dict.fromkeys(("to", "from", "by", "for", "within", "and", "all"), 0.2)
@@ -166,7 +168,7 @@ class StepReader:
 
     def knows(self, kind: str, text: str) -> bool:
         """Return whether ``text`` means at least one step of ``kind``."""
-        return bool(self._readings(kind, text))
+        return len(text) <= MAX_STEP_LENGTH and bool(self._readings(kind, text))
 
     @functools.cached_property
     def _states(self) -> set[Any]:
@@ -180,6 +182,8 @@ class StepReader:
         Raises:
             UnreadableStep: If there is none, or more than one. The message has the steps to write instead.
         """
+        if len(text) > MAX_STEP_LENGTH:
+            raise UnreadableStep(f"a step may have {MAX_STEP_LENGTH} characters: shorten it: {text[:60]}...")
         readings = self._readings(kind, text)
         if len(readings) == 1:
             return readings[0]
