@@ -143,6 +143,7 @@ def only_result(folder, step: str, *options: str, tags: str = "") -> dict:
     ("tags", "step", "status", "heading"),
     [
         ("@verdict-FAIL", "nobody is fenced for 1 second", "failed", "verdict FAIL"),
+        ("@verdict-FAIL", "the active node is fenced within 1 second", "failed", "verdict FAIL"),
         ("@verdict-FAIL", "our step fails", "failed", "verdict FAIL"),
         ("@verdict-UNKNOWN", "nobody is fenced for 1 second", "broken", "verdict UNKNOWN"),
         ("@verdict-FAIL @xfail", "nobody is fenced for 1 second", "skipped", "expected to fail"),
@@ -153,7 +154,8 @@ def test_the_message_is_the_explanation_and_names_no_class(tmp_path, tags, step,
     first, *rest = result["statusDetails"]["message"].splitlines()
     assert result["status"] == status and first.startswith(heading) and len(set(rest)) == len(rest)
     assert "as the tag says" in rest[0]
-    assert "fenceline." not in result["statusDetails"]["message"]
+    assert "fenceline." not in result["statusDetails"]["message"] + json.dumps(result["steps"])
+    assert (result["steps"][-1]["status"] == "failed") == ("nobody" not in step)
     assert ("def ours" in result["statusDetails"]["trace"]) == ("our" in step)
     assert ("our own words" in json.dumps(result["steps"])) == ("our" in step)
 
