@@ -5,6 +5,7 @@ from __future__ import annotations
 import contextlib
 import http.server
 import json
+import select
 import shutil
 import socket
 import ssl
@@ -17,7 +18,7 @@ from xml.etree import ElementTree as ET
 import pytest
 
 from fenceline.attach.audit import AuditLog
-from fenceline.attach.device_proof import DeviceProver, UnprovedDevices
+from fenceline.attach.device_proof import DeviceProver
 from fenceline.attach.machine_uuid import normalized_uuid
 from fenceline.attach.power import PowerSwitch
 from fenceline.attach.settings import AttachSettings, PowerAgent
@@ -27,10 +28,10 @@ from fenceline.stacks.attached import FenceDevice
 from fenceline.stacks.pacemaker.fence_devices import possible_devices, power_levels
 from tests.attach.sample import raw_settings
 from tests.attach.stub_nodes import StubSession
-from tests.attach.test_power import begin, bmc, cluster  # noqa: F401  (a fixture)
 
 ONE, TWO = uuid.UUID("4c4c4544-0044-3610-8052-b4c04f4e3132"), uuid.UUID("4c4c4544-0044-3610-8052-b5c04f4e3132")
 STRANGER, AMI = uuid.UUID("30393137-3436-5a43-4a33-303430395858"), uuid.UUID("03000200-0400-0500-0006-000700080009")
+BMC = FenceDevice("bmc", "fence_ipmilan", {"ip": "10.0.0.1"})
 PDU = FenceDevice("pdu", "fence_apc_snmp", {"ip": "10.0.0.5", "plug": "3", "community": "private"})
 
 
@@ -80,7 +81,7 @@ def reports(guid):
     ],
 )
 def test_only_the_nodes_own_uuid_is_proof(tmp_path, uuids, seen, text):
-    status = status_of(tmp_path, bmc("10.0.0.1"), uuids, stubs=tuple(map(reports, seen)))
+    status = status_of(tmp_path, BMC, uuids, stubs=tuple(map(reports, seen)))
     assert status.text.startswith(text) and status.may_be_used == (text == "proved by")
     assert (status.entry is not None) == text.startswith("not proved")
 
@@ -125,19 +126,6 @@ def test_vouching_ends_when_a_name_or_a_variable_stands_for_another_address(tmp_
     assert not status_of(tmp_path, indirect, vouched=vouched, power=True).may_be_used
 
 
-@pytest.mark.parametrize("is_only_the_clusters", [False, True])
-def test_nothing_runs_while_a_device_is_unproved(cluster, is_only_the_clusters):  # noqa: F811
-    if is_only_the_clusters:
-        cluster.attached_stack.fence_devices = lambda node: [PDU] if node == "rs-02" else []
-    else:
-        cluster.devices["rs-02"] = [PDU]
-    with pytest.raises(UnprovedDevices, match=r'nodes\.rs-02\.vouched_devices needs \["pdu \(fence_apc_snmp') as error:
-        begin(cluster)
-    cluster.down()
-    assert list(error.value.entries) == ["rs-02"]
-    assert not any(line.startswith("fence_") for node in cluster.nodes.values() for line in node.session.commands)
-
-
 def primitive(agent="fence_ipmilan", head='class="stonith"', inside="", **values):
     pairs = "".join(f'<nvpair name="{name}" value="{value}"/>' for name, value in values.items())
     attributes = f"<instance_attributes>{pairs}</instance_attributes>"
@@ -175,14 +163,12 @@ def test_an_ordinary_device_needs_only_one_entry():
 def test_ipmitool_reads_the_uuid_and_switches_nothing(tmp_path, power):
     def serve():
         while not has_ended.is_set():
-            with contextlib.suppress(TimeoutError):
-                sock.recv(1, socket.MSG_PEEK)
+            if select.select([sock], [], [], 0.05)[0]:
                 endpoint.receive()
 
     requests, has_ended = [], threading.Event()
     with socket.socket(type=socket.SOCK_DGRAM) as sock, contextlib.ExitStack() as undo:
         sock.bind(("127.0.0.1", 0))
-        sock.settimeout(0.05)
         endpoint = Endpoint(sock, {"admin": "for-tests"}, lambda *request: requests.append(request), HOST_CLOCK)
         (thread := threading.Thread(target=serve)).start()
         undo.callback(thread.join)

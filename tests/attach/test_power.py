@@ -11,6 +11,7 @@ import pytest
 from fenceline.attach import cleanup, device_checks, machine
 from fenceline.attach.audit import AuditLog
 from fenceline.attach.cluster import AttachedCluster
+from fenceline.attach.device_proof import UnprovedDevices
 from fenceline.attach.live_topology import live_topology
 from fenceline.attach.power import PowerSwitch
 from fenceline.attach.settings import FILE, AttachError
@@ -109,6 +110,20 @@ def test_a_dry_run_names_the_devices_and_runs_none(cluster, tmp_path, monkeypatc
     monkeypatch.setattr(live_pool, "AttachedCluster", lambda *_: cluster)
     targets = live_pool.LivePool(Project.of(tmp_path, []), Progress(print)).describe_targets()
     assert all(text in targets for text in ("root@node22", "ip=10.0.0.2): proved", "nginx"))
+    assert not any(line.startswith("fence_") for node in cluster.nodes.values() for line in node.session.commands)
+
+
+@pytest.mark.parametrize("is_only_the_clusters", [False, True])
+def test_nothing_runs_while_a_device_is_unproved(cluster, is_only_the_clusters):
+    pdu = FenceDevice("pdu", "fence_apc_snmp", {"ip": "10.0.0.5", "plug": "3"})
+    if is_only_the_clusters:
+        cluster.attached_stack.fence_devices = lambda node: [pdu] if node == "rs-02" else []
+    else:
+        cluster.devices["rs-02"] = [pdu]
+    with pytest.raises(UnprovedDevices, match=r'nodes\.rs-02\.vouched_devices needs \["pdu \(fence_apc_snmp') as error:
+        begin(cluster)
+    cluster.down()
+    assert list(error.value.entries) == ["rs-02"]
     assert not any(line.startswith("fence_") for node in cluster.nodes.values() for line in node.session.commands)
 
 

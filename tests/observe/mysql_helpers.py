@@ -2,6 +2,9 @@
 
 from __future__ import annotations
 
+from types import SimpleNamespace as Thing
+
+from fenceline.model.login import DEFAULT_LOGIN
 from fenceline.observe.dialogue import Answer
 
 
@@ -14,3 +17,24 @@ def run_dialogue(dialogue, raw, step):
             return sent, response
         sent += response
     return sent, None
+
+
+def topology(port):
+    daemon = Thing(port=port, supports_appends=True)
+    service = Thing(
+        vip=Thing(address="127.0.0.1"),
+        daemon=daemon,
+        port=port,
+        protocol="mysql",
+        probe_request=None,
+        is_probed=False,
+        probe_interval_s=None,
+        active="one",
+        endpoints=(),
+        login=DEFAULT_LOGIN,
+        client=None,
+        supports_appends=True,
+        records=None,
+        guarantees=None,
+    )
+    return Thing(services={"mysql": service}, nodes={"node1": 1, "node2": 2}, probe_interval=None)

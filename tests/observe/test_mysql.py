@@ -17,7 +17,6 @@ import pytest
 from fenceline.core.clock import HOST_CLOCK
 from fenceline.core.errors import Timeout
 from fenceline.model.daemon import RECORDS_TABLE
-from fenceline.model.login import DEFAULT_LOGIN
 from fenceline.observe import database_client
 from fenceline.observe.append_client import AppendClient
 from fenceline.observe.client import ClientObserver
@@ -25,7 +24,7 @@ from fenceline.observe.database_sessions import MysqlSession
 from fenceline.observe.dialogue import Answer, ReadinessDialogue
 from fenceline.observe.mysql import MysqlDialogue, UnknownUser
 from tests.clocks import WAIT_TIMEOUT_S
-from tests.observe.mysql_helpers import run_dialogue
+from tests.observe.mysql_helpers import run_dialogue, topology
 
 
 def packet(sequence, payload):
@@ -202,27 +201,6 @@ def database():
 
 class _Host:
     tcp_socket = staticmethod(socket.socket)
-
-
-def topology(port):
-    daemon = Thing(port=port, supports_appends=True)
-    service = Thing(
-        vip=Thing(address="127.0.0.1"),
-        daemon=daemon,
-        port=port,
-        protocol="mysql",
-        probe_request=None,
-        is_probed=False,
-        probe_interval_s=None,
-        active="one",
-        endpoints=(),
-        login=DEFAULT_LOGIN,
-        client=None,
-        supports_appends=True,
-        records=None,
-        guarantees=None,
-    )
-    return Thing(services={"mysql": service}, nodes={"node1": 1, "node2": 2}, probe_interval=None)
 
 
 def test_the_client_probes_a_database_every_10_ms(log, loop, database):

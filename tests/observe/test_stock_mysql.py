@@ -28,7 +28,7 @@ from fenceline.model.login import DEFAULT_LOGIN, Login
 from fenceline.observe.client import ClientObserver
 from tests.attach.sample import VIP, settings
 from tests.clocks import WAIT_TIMEOUT_S
-from tests.observe.test_mysql import topology
+from tests.observe.mysql_helpers import topology
 
 MYSQLD = Path(os.environ.get("FENCELINE_TEST_MYSQLD") or Path(sys.prefix, "mysql", "bin", "mysqld"))
 pytestmark = [

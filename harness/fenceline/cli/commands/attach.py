@@ -56,7 +56,9 @@ def attach(args: argparse.Namespace) -> int:
     project.files |= {settings.FILE: (text, 0o644), audit.FILE: ("".join(log.entries), 0o600)}
     folder = Path(args.into) if args.into else default_folder(project.topology.name)
     project.write(folder)
-    make_store((folder / audit.FILE).parent)
+    store = (folder / audit.FILE).parent
+    store.chmod(0o700)
+    make_store(store)
     print_adoption(project, folder)
     written = settings.load_settings(folder)
     for name, service in written.services.items():
