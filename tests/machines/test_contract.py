@@ -49,10 +49,10 @@ pytestmark = pytest.mark.integration
 #: Two processes in one group, each writing the time to the agent's line. A panic kills them.
 UML_KERNEL = """#!/usr/bin/python3 -S
 import os, shutil, socket, sys, threading, time
-shutil.rmtree("rs-01", ignore_errors=True)
-os.mkdir("rs-01")
+shutil.rmtree("uml", ignore_errors=True)
+os.mkdir("uml")
 mconsole = socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM)
-mconsole.bind("rs-01/mconsole")
+mconsole.bind("uml/mconsole")
 threading.Thread(target=lambda: b"sysrq c" in mconsole.recv(4096) and os._exit(1)).start()
 print("B", flush=True)
 line = next(int(word.rpartition(":")[2]) for word in sys.argv if word.startswith("ssl0=null,fd:"))
@@ -427,6 +427,24 @@ def test_a_panic_stops_the_guest(rig):
     rig.start()
     rig.executes()
     assert rig.events_of() == ["power.on", "power.off", "power.on"]
+
+
+def test_a_panic_is_reported_while_the_console_still_waits_for_a_reply(rig, monkeypatch):
+    """Otherwise the node would seem to hold its address for seconds after the takeover."""
+    if not hasattr(rig.machine, "_sysrq"):
+        pytest.skip("only uml has this console")
+    rig.start()
+    rig.until(lambda: "B" in rig.machine.spec.console.read_text())
+    seen = []
+
+    def console(letter):
+        os.kill(rig.machine.processes()[0], signal.SIGKILL)
+        rig.until(lambda: "power.off" in rig.events_of())
+        seen.append(letter)
+
+    monkeypatch.setattr(rig.machine, "_sysrq", console)
+    rig.machine.panic()
+    assert seen == ["c"]
 
 
 def test_a_paused_machine_cannot_panic(rig):

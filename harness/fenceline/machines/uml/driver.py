@@ -8,6 +8,7 @@ import shutil
 import signal
 import subprocess
 import threading
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 from fenceline.core.errors import HostError, MachineError
@@ -178,12 +179,13 @@ class UmlMachine(MachineBase):
         process.signal_group(self._kernel_process, signal.SIGCONT)
 
     def panic(self) -> None:
-        with self.lock:
+        with self.lock, ThreadPoolExecutor(1) as executor:
             self._require_running()
-            reply = self._sysrq("c")
-            # A panicked kernel does not reply, so only its exit confirms the panic.
+            # A panicked kernel does not reply, so only its exit confirms the panic, and gives its time.
+            reply = executor.submit(self._sysrq, "c")
             if not process.wait_exit(self._kernel_process.pid, 10):
-                raise MachineError(f"{self.name} did not panic within 10 s: {reply or 'no answer from uml_mconsole'}")
+                cause = reply.result() or "no answer from uml_mconsole"
+                raise MachineError(f"{self.name} did not panic within 10 s: {cause}")
             self._record_power_off("panic", self._cut_power())
 
     def _sysrq(self, letter: str) -> str:
