@@ -401,6 +401,9 @@ def test_workers_prefix_their_output_and_their_measurements_are_merged(tmp_path)
     workers = re.findall(r"  (gw\d): \[.*Given the topology", done.output)
     assert sorted(set(workers)) == ["gw0", "gw1"] and len(workers) == 8
     assert len(list(tmp_path.glob("runs/*"))) == 8
+    (printed,) = re.findall(r"fenceline: driver uml, seed (\d+)", done.output)
+    facts = [json.loads(path.read_text()) for path in tmp_path.glob("runs/*/run.json")]
+    assert {each["seed"] for each in facts if each["repetition"] == 1} == {int(printed)}
 
 
 def test_a_fault_that_the_host_can_not_inject_is_refused_before_a_cluster_is_built(tmp_path):

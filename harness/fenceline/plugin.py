@@ -94,6 +94,7 @@ _MARKERS = (
 
 _MARKER_OPTIONS = "service", "changes", "repeat", "gates"
 _HAS_SCENARIOS = "fenceline_has_scenarios"  # the channel on which an xdist worker tells its controller so
+_SEED = "fenceline_seed"  # an xdist worker takes the seed that its controller prints
 _ALLURE_BRIDGE = "fenceline-allure"
 _KNOWN_DEFECT = "taken for a known defect"
 _ID_SUFFIX = "fenceline_id_suffix"
@@ -132,7 +133,8 @@ def pytest_configure(config: pytest.Config) -> None:
     for marker in (*_MARKERS, *(f"{name}: runs on {kind.title} only" for name, kind in DRIVERS.items())):
         config.addinivalue_line("markers", marker)
     if option(config, "seed") is None:
-        config.option.fenceline_seed = random.SystemRandom().randrange(2**32)
+        drawn = random.SystemRandom().randrange(2**32)
+        config.option.fenceline_seed = getattr(config, "workerinput", {}).get(_SEED, drawn)
     _check_attach_options(config)
     option_gates(config)  # report a malformed one now
     config.pluginmanager.register(Selection(config), "fenceline-selection")
@@ -430,6 +432,7 @@ def _enter_user_namespace(config: pytest.Config) -> None:
 @pytest.hookimpl(optionalhook=True)
 def pytest_configure_node(node: Any) -> None:
     """Let an xdist worker say whether it has scenarios. The controller gets only their ids."""
+    node.workerinput[_SEED] = option(node.config, "seed")
     node.fenceline_messages = []
     node.workerinput[_HAS_SCENARIOS] = channel = node.gateway.newchannel()
     channel.setcallback(node.fenceline_messages.append)
