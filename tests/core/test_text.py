@@ -12,6 +12,10 @@ def test_what_editors_and_powershell_write_is_read(raw):
     assert decode(raw, "f") == TEXT
 
 
+def test_a_carriage_return_alone_ends_a_line():
+    assert decode(b"# a\rtotem {\r\n}\r", "f") == "# a\ntotem {\r\n}\n"
+
+
 @pytest.mark.parametrize(
     "line", ["# Müller", "a: 1  # Müller", 'a: "b" # Müller\'s', "! Müller", "<!-- \n Müller -->", "it's # Müller's"]
 )

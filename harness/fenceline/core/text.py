@@ -50,7 +50,7 @@ def decode(raw: bytes, origin: str) -> str:
     Raises:
         NotTextError: If it has an invalid byte elsewhere, or a NUL. The message has the line and a remedy.
     """
-    text = decode_unchecked(raw)
+    text = re.sub("\r(?!\n)", "\n", decode_unchecked(raw))  # otherwise a comment would hide all that follows
     if "\0" in text:
         raise NotTextError(f"{origin}:{_line_of(text, chr(0))}: a NUL byte, so this is not text: {_REMEDY}")
     if "\ufffd" in text and "\ufffd" in (code := _QUOTE_OR_COMMENT.sub(_without_comment, text)):

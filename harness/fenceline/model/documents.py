@@ -201,7 +201,7 @@ def read_text(path: Path) -> str:
         OSError: See ``regular_file``.
         NotTextError: See ``decode``.
     """
-    return re.sub("\r\n?", "\n", decode(regular_file(path).read_bytes(), str(path)))
+    return decode(regular_file(path).read_bytes(), str(path)).replace("\r\n", "\n")
 
 
 def without_extensions(mapping: Mapping[str, Any]) -> dict[str, Any]:
