@@ -8,7 +8,7 @@ from contextlib import suppress
 from pathlib import Path
 from typing import Any
 
-from fenceline.chaos.topology_key import topology_key
+from fenceline.chaos.topology_key import hash_of, stated_values, topology_key
 from fenceline.faults import FAULTS
 from fenceline.model.documents import read_mapping
 from fenceline.model.fault_migration import MERGED_FAULTS, fault_from_1_0
@@ -100,7 +100,7 @@ def _from_2(schedule: Document, topology_for: TopologyLookup) -> Document:
         return schedule
     if topology.provision:  # the key covered disks that only the release that had built them could use
         del schedule["topology_key"]
-    elif schedule["topology_key"] == topology_key(_with_agent_of_2_0(topology)):
+    elif schedule["topology_key"] == hash_of(stated_values(_with_agent_of_2_0(topology))):
         schedule["topology_key"] = topology_key(topology)
     return schedule
 
