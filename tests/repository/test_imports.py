@@ -38,7 +38,7 @@ def test_no_module_imports_a_test_module():
 
 
 def test_the_folders_of_the_tests_mirror_the_package():
-    cross_cutting = {"benchmarks", "corpus", "plugin", "repository", "tools", "untrusted"}
+    cross_cutting = {"benchmarks", "corpus", "plugin", "publishing", "repository", "tools", "untrusted"}
     folders = {path.parent.relative_to(ROOT / "tests") for path in (ROOT / "tests").glob("*/**/test_*.py")}
     mirrored = {".".join(("fenceline", *folder.parts)) for folder in folders if folder.parts[0] not in cross_cutting}
     assert mirrored - MODULES.keys() == set()
