@@ -33,6 +33,7 @@ from fenceline.model.load import dump_topology, load_topology
 from fenceline.model.verdict import Verdict
 from fenceline.observe.log import EventLog
 from fenceline.observe.loop import ObserverLoop
+from fenceline.observe.pgsql import message
 from fenceline.report.acceptance import LiveRun, read_row
 from fenceline.scenario.live_plan import note_skipped, plan_scenario
 from fenceline.stacks.attached import Site
@@ -130,6 +131,43 @@ def test_a_tcp_probe_is_refused_where_it_would_lock_clients_out(greeting, remedy
         threading.Thread(target=greet, daemon=True).start()
         arguments = (*attached(probe=f"tcp://127.0.0.1:{server.getsockname()[1]}"), log, loop)
         client = RemoteClient(Mock(call=call), *arguments) if is_remote else LiveClient(*arguments)
+        undo.callback(client.stop)
+        with pytest.raises(AttachError, match=remedy) if remedy else contextlib.nullcontext():
+            client.start()
+
+
+def refused_host(product):
+    error = b"\xff\x6a\x04Host '127.0.0.1' is not allowed to connect to this %s server" % product
+    return len(error).to_bytes(4, "little") + error
+
+
+NO_ENTRY = message(b"E", b"SFATAL\0VFATAL\0C28000\0Mno pg_hba.conf entry for host\0\0")
+
+
+@pytest.mark.parametrize(
+    ("scheme", "reply", "stated", "remedy"),
+    [
+        ("mysql", refused_host(b"MariaDB"), {}, "CREATE USER fenceline@'127.0.0.1'"),
+        ("mysql", refused_host(b"MariaDB"), {"probe_interval": "500ms"}, None),
+        ("mysql", refused_host(b"MySQL"), {}, None),
+        ("pgsql", NO_ENTRY, {}, "host postgres postgres 127.0.0.1/32"),
+        ("pgsql", message(b"R", b"\0\0\0\x0aSCRAM-SHA-256\0\0"), {}, None),
+    ],
+    ids=["MariaDB", "accepted", "MySQL", "no entry", "password"],
+)
+def test_a_database_probe_is_refused_where_it_would_fill_the_log(scheme, reply, stated, remedy):
+    def answer():
+        with contextlib.suppress(OSError), server.accept()[0] as peer:
+            peer.sendall(reply)
+            while peer.recv(4096):
+                pass
+
+    log = EventLog()
+    loop = ObserverLoop(log)
+    with socket.create_server(("127.0.0.1", 0)) as server, contextlib.ExitStack() as undo:
+        undo.callback(loop.stop)
+        threading.Thread(target=answer, daemon=True).start()
+        client = LiveClient(*attached(probe=f"{scheme}://127.0.0.1:{server.getsockname()[1]}", **stated), log, loop)
         undo.callback(client.stop)
         with pytest.raises(AttachError, match=remedy) if remedy else contextlib.nullcontext():
             client.start()

@@ -11,6 +11,7 @@ from typing import Any
 from urllib.parse import urlsplit
 
 from fenceline.attach.clock_offset import ClockOffset
+from fenceline.attach.logged_probes import logging_problem
 from fenceline.attach.programs.relay import greeting
 from fenceline.attach.relay import RelaySession
 from fenceline.attach.settings import EACH_NODE, FILE, AttachError, AttachSettings
@@ -71,7 +72,7 @@ class LiveClient(ClientObserver):
             self._usual_interval_s[name] = service.probe_interval or default_s
 
     def start(self) -> None:
-        """Start probing. Raise ``AttachError`` if a probe would make a server refuse its clients."""
+        """Start probing. Raise ``AttachError`` if a probe would make a server refuse its clients, or fill its log."""
         self._require_harmless_probes()
         super().start()
 
@@ -85,6 +86,12 @@ class LiveClient(ClientObserver):
                         f"{FILE}: services.{target.service}.probe: {url} only connects, and after many such "
                         f"connections the server would refuse all clients at that address. It is {remedy}"
                     )
+            has_default_rate = self._settings.services[target.service].probe_interval is None
+            if has_default_rate and (problem := logging_problem(urlsplit(url).scheme, target.address, target.port)):
+                raise AttachError(
+                    f"{FILE}: services.{target.service}.probe: {url} would fill the server's log. {problem}. "
+                    "Or accept a line for each probe, by stating the service's probe_interval"
+                )
 
     def _greeting(self, target: Target) -> str:
         return str(greeting(target.address, target.port)["text"])
