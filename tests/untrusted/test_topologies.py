@@ -194,7 +194,7 @@ ALIAS_CHAIN = "a0: &a0 [x]\n" + "".join(f"a{n + 1}: &a{n + 1} [*a{n}]\n" for n i
         (ALIAS_BOMB, "aliases"),
         (ALIAS_CHAIN, "nested"),
         ("a: &a [*a]", "nested"),
-        ("a: 2026-13-01", "quotes"),
+        ("a: !!timestamp 2026-13-01", "quotes"),
         ("a: !!bool x", "quotes"),
         (None, "larger than"),
     ],

@@ -116,7 +116,7 @@ def test_the_kernels_command_line(machine, rig, tmp_path):
         "root=/dev/ubda",
         "con0=fd:0,fd:1",
         "ssl0=null,fd:7",
-        "umid=rs-01",
+        "umid=uml",
         f"uml_dir={tmp_path}/rs-01",
         "net.ifnames=0",
     } <= set(arguments)
@@ -372,7 +372,7 @@ def test_panic(machine, rig, mconsole):
     mconsole(f'echo "$@" > {machine.spec.folder}/asked; kill -9 {pid}')
     machine.panic()
     assert machine.power() is Power.OFF
-    assert (machine.spec.folder / "asked").read_text() == f"{machine.spec.folder}/rs-01/mconsole sysrq c\n"
+    assert (machine.spec.folder / "asked").read_text() == f"{machine.spec.folder}/uml/mconsole sysrq c\n"
     assert reported(rig)[-1] == ("power.off", {"why": "panic"})
     assert process.group_members(pid) == []
     watcher.join(WAIT_TIMEOUT_S)
