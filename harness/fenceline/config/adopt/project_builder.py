@@ -64,7 +64,6 @@ _GITIGNORE = """\
 /config/
 /adopted/
 /reports/
-/.fenceline/
 __pycache__/
 .pytest_cache/
 """

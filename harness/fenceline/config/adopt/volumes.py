@@ -67,7 +67,7 @@ class Volumes:
         self.mounts: dict[str, dict[str, Any]] = {}
         #: The name of the LUN or export that replaces each device.
         self._names: dict[str, str] = {}
-        #: The ids of the Filesystem resources that have no such entry.
+        #: The ids of the Filesystem resources whose mount point has no such entry.
         self._unobserved: set[str] = set()
         self.groups = volume_groups(self._cib, forced_stubs)
         for group in self.groups.values():
@@ -136,7 +136,8 @@ class Volumes:
             or is_mounted_twice
             or is_bind(fstype, resource.value("options"))
         ):
-            self._unobserved.add(resource.id)
+            if mountpoint not in self.mounts:
+                self._unobserved.add(resource.id)
             self.dispositions.record(
                 resource.location,
                 "left out",
