@@ -6,6 +6,7 @@ import pytest
 
 from fenceline.chaos.profile import ProfileError, families, known_profiles, load_profile
 from fenceline.faults import FAULTS
+from tests.plugin_helpers import CHECKOUT
 
 SHIPPED = ["admin", "everything", "fencing", "load", "network", "power", "storage", "time"]
 
@@ -75,9 +76,13 @@ def test_a_profile_with_another_suffix_hides_the_shipped_one(tmp_path, name):
     assert list(load_profile(str(tmp_path / name)).weights()) == ["stun"]
 
 
-@pytest.mark.parametrize("name", ["profiles/power.yaml.txt", "profiles/Power.yaml", "profile/power.yaml"])
+def test_the_shipped_profiles_of_a_checkout_are_no_near_misses():
+    assert all(load_profile(name, [CHECKOUT / "profiles"]).description for name in known_profiles())
+
+
+@pytest.mark.parametrize("name", ["tests/profiles/power.yaml", "profiles/Power.yaml", "profile/power.yaml"])
 def test_a_misnamed_profile_is_not_skipped_for_the_shipped_one(tmp_path, name):
-    (tmp_path / name).parent.mkdir()
+    (tmp_path / name).parent.mkdir(parents=True)
     (tmp_path / name).write_text("faults: {stun: 1}")
     with pytest.raises(ProfileError, match="would be ignored"):
         load_profile("power", [tmp_path / "profiles"])

@@ -51,7 +51,9 @@ def test_two_files_of_one_name_are_refused(save, load):
 @pytest.mark.parametrize(
     "name",
     [
-        "topologies/web-iscsi.yaml.txt",
+        "topologies/web-iscsi (1).yaml",
+        "topologies/production.yaml",
+        "tests/ha/topologies/web-iscsi.yaml",
         "topologies/web-iscsi.yaml.yaml",
         "topologies/web-iscsi.yalm",
         "topologies/web-iscsi",
@@ -72,15 +74,26 @@ def test_a_file_with_nearly_the_right_name_or_place_is_refused(save, load, name)
     assert str(error.value).startswith(f"{path} would be ignored: to use it as the topology 'web-iscsi', rename it")
 
 
+@pytest.mark.parametrize("name", ["topologies/web-iscsi.yaml.txt", "daemons/apache.yml.TXT"])
+def test_the_suffix_that_notepad_adds_is_refused(save, load, name):
+    save("topologies/mine.yaml")
+    save(name)
+    with pytest.raises(TopologyError, match=f"{name} would be ignored: remove .txt"):
+        load("mine")
+
+
 def test_a_broken_link_does_not_lead_to_the_shipped_topology(save, load):
-    save("topologies/other.yaml").with_name("web-iscsi.yaml").symlink_to("gone.yaml")
+    save("topologies/other.yaml", "").with_name("web-iscsi.yaml").symlink_to("gone.yaml")
     with pytest.raises(TopologyError, match="web-iscsi.yaml: No such file"):
         load()
 
 
 def test_backups_playbooks_and_other_topologies_are_left_alone(save, load):
     for name in ("web-iscsi.yaml.bak", "web-iscsi.yaml~", "._web-iscsi.yaml", "web-iscsi-2.yaml"):
-        save(f"topologies/{name}")
+        save(f"topologies/{name}", STRICT.replace("name: web-iscsi", "name: web-iscsi-2"))
+    for folder in ("venv/lib/site-packages", ".git", "reports", "vendor"):
+        save(f"{folder}/topologies/web-iscsi.yaml")
+    save("vendor/harness/fenceline/__init__.py", "")
     save("web-iscsi.yml", "- hosts: all\n  tasks: []\n")
     assert load().services["web"].failover_budget == 30
 

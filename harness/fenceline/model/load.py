@@ -5,7 +5,7 @@ from __future__ import annotations
 import json
 import os
 import re
-from collections.abc import Iterable, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from pathlib import Path
 from typing import Any
 
@@ -69,7 +69,7 @@ def find_topology(name: str, project_folders: Sequence[Path] = ()) -> Path:
         place = folder / name  # the name may begin with a subfolder
         if path := named_files(place.parent, TopologyError).get(place.name):
             return path
-    for path in filter(_is_own_topology_text, near_misses(name, project_folders)):
+    for path in _meant_instead(name, project_folders):
         raise TopologyError(
             f"{path} would be ignored: to use it as the topology {name!r}, rename it to "
             f"{project_folders[0] / name}.yaml. Otherwise give it a different name"
@@ -89,11 +89,16 @@ def find_topology(name: str, project_folders: Sequence[Path] = ()) -> Path:
     raise TopologyError(f"no topology {name!r}: neither a file nor {', nor '.join(known)}")
 
 
-def _is_own_topology_text(path: Path) -> bool:
-    """Return whether the file ``path`` looks like a topology, and not like a playbook or a schedule of that name."""
-    if real_path(path.parent) == real_path(TOPOLOGY_DIR):
-        return False
-    return bool(re.search(r"""(?m)^[ {]*"nodes"\s*:|^nodes\s*:""", text_for_search(path)))
+def _meant_instead(name: str, project_folders: Sequence[Path]) -> Iterator[Path]:
+    """Yield the project's topologies that have ``name`` inside, or nearly have it as their file name."""
+    named = re.compile(rf"""(?m)^name:\s+["']?{re.escape(name)}["']?\s*(#.*)?$""")
+    for folder in (folder for folder in project_folders if real_path(folder) != real_path(TOPOLOGY_DIR)):
+        yield from (path for path in _files(folder) if named.search(text_for_search(path)))
+    for path in near_misses(name, project_folders):
+        # A playbook or a schedule may have that name too.
+        is_topology = re.search(r"""(?m)^[ {]*"nodes"\s*:|^nodes\s*:""", text_for_search(path))
+        if is_topology and real_path(path.parent) != real_path(TOPOLOGY_DIR):
+            yield path
 
 
 def stable_name(name: str, project_folders: Sequence[Path] = ()) -> str:
