@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from unittest.mock import Mock
+
 import pytest
 import yaml
 
@@ -11,6 +13,9 @@ from fenceline.cli.commands import experiment
 from fenceline.model.load import TOPOLOGY_DIR, TopologyError, load_with_overrides, merged
 from fenceline.model.variation import varied_changes
 from fenceline.model.verdict import Verdict
+from fenceline.scenario.context import ScenarioContext
+from fenceline.scenario.feature_checks import feature_problems
+from fenceline.scenario.feature_reader import read_feature
 
 SHOPDB = """\
 name: shopdb
@@ -118,3 +123,28 @@ def test_a_scenario_is_not_compared_with_a_variation_that_pytest_refuses(folders
     )
     assert main(["chaos", "replay", "a.feature", "--set", "stack.token=7s"]) == 2
     assert ["--fenceline-set=stack.token=7s" in options for options in calls] == [True]
+
+
+@pytest.mark.parametrize(
+    ("changes", "is_refused"),
+    [
+        ("stack: {token: 30s}", True),
+        ("fencing: {delay: {rs-01: 60s}}", True),
+        ("services: {web: {failover_budget: 5s}}", False),
+        ("stack: {token: 30s, config: mirror}", False),
+    ],
+)
+def test_a_scenario_s_override_must_reach_the_cluster(folders, tmp_path, changes, is_refused):
+    (path := tmp_path / "a.feature").write_text(
+        'Feature: F\nScenario: S\nGiven the topology "whole" is up and "web" is answering, with\n'
+        f'"""\n{changes}\n"""\nThen nobody is fenced\n'
+    )
+    problems = feature_problems(path, read_feature(path), folders)
+    assert ["only describes it" in problem for problem in problems] == ([True] if is_refused else []), problems
+
+
+def test_the_override_of_a_test_in_python_or_a_schedule_is_checked_before_the_cluster_is_built(folders, tmp_path):
+    context = ScenarioContext(Mock(topology=None), pool := Mock(), folders)
+    with pytest.raises(TopologyError, match="stack.token only describes it"):
+        context.bring_up("whole", "web", {"stack": {"token": "30s"}})
+    assert not pool.acquire.called

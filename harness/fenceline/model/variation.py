@@ -44,6 +44,19 @@ def varied_changes(
     return changes
 
 
+def require_effective_overrides(name: str, project_folders: Sequence[Path], changes: dict[str, Any] | None) -> None:
+    """Check that the ``changes`` of a scenario or a schedule reach the cluster of the topology ``name``.
+
+    Changes that also bring other files, or other input for the playbook, may describe what those do.
+
+    Raises:
+        TopologyError: If one only describes a cluster that runs the user's own configuration.
+    """
+    paths = [path for path, _ in _leaves(changes)] if changes else []
+    if paths and not any(path.startswith(("stack.config", "provision")) for path in paths):
+        _require_effect(name, project_folders, None, changes, ())
+
+
 def _require_effect(
     name: str,
     project_folders: Sequence[Path],
@@ -65,7 +78,7 @@ def _require_effect(
     problems += [f"that would replace {file}" for file in files if is_overwritten(topology, file)]
     if problems:
         raise TopologyError(
-            f"the variation would not change the cluster {name}: it runs your own configuration, and {problems[0]}: "
+            f"this would not change the cluster {name}: it runs your own configuration, and {problems[0]}: "
             f"{remedy(topology)}"
         )
 
