@@ -32,7 +32,14 @@ from fenceline.core.project import KEEP_DAYS_INI
 from fenceline.core.repetition import REPETITION_PARAMETER, repetition_seed
 from fenceline.machines.supported_host import require_supported_host
 from fenceline.model.verdict import Verdict
-from fenceline.scenario.feature_file import collect, collect_remaining, group_by_cluster, steps_of, use_standard_texts
+from fenceline.scenario.feature_file import (
+    collect,
+    collect_remaining,
+    group_by_cluster,
+    is_skipped_by_name,
+    steps_of,
+    use_standard_texts,
+)
 from fenceline.scenario.gates import GateChecker, option_gates
 from fenceline.scenario.names import (
     CONTEXT_FIXTURE,
@@ -269,6 +276,10 @@ def _header(config: pytest.Config) -> list[str]:
     driver = option(config, "driver")
     clocks = " (times in [ ] are the host's, all others the simulation's)" if _is_simulated(config) else ""
     return [f"fenceline: driver {driver}, seed {option(config, 'seed')}{clocks}"]
+
+
+def pytest_ignore_collect(collection_path: Path, config: pytest.Config) -> bool | None:
+    return False if is_skipped_by_name(collection_path, config) else None
 
 
 def pytest_collect_file(file_path: Path, parent: pytest.Collector) -> pytest.Collector | None:

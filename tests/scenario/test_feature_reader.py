@@ -102,3 +102,35 @@ def test_an_endless_step_is_refused_without_reading_it(save):
     path = save(CLEAN.replace("rs-01", "rs-01 " * 100_000))
     (problem,) = feature_problems(path, read_feature(path), ())
     assert problem.startswith(f"{path}:7: a step may have 10000 characters: shorten it") and len(problem) < 500
+
+
+@pytest.mark.parametrize("name", ["failover", "failover.txt"])
+def test_a_feature_without_its_suffix_is_noticed_among_features(save, name):
+    assert is_misnamed_feature(save(f"# a comment\n@smoke\n{CLEAN}", name), is_among_features=True)
+    assert not is_misnamed_feature(save(CLEAN, name))
+    assert not is_misnamed_feature(save(f"Read me. For example:\n{CLEAN}", name), is_among_features=True)
+
+
+OUTLINE = CLEAN.replace("Scenario:", "Scenario Outline:") + '    And no log contains "<message>"\n    Examples:\n'
+TABLE = "      | message |\n      | fenced  |\n"
+
+
+@pytest.mark.parametrize(
+    ("text", "message"),
+    [
+        (OUTLINE + TABLE, None),
+        (OUTLINE.replace("boot_time: 5s", "description: <cib> <b>a</b>") + TABLE, None),
+        (OUTLINE.replace("<message>", "(?P<any>a)<message>") + TABLE, None),
+        (OUTLINE.replace("<message>", "<msg>") + TABLE, ":10: there is no column for <msg>, only message"),
+        (OUTLINE.replace("boot_time: 5s", "description: <Message>") + TABLE, ":10: there is no column for <Message>"),
+        (OUTLINE + "      | message |\n", ":10: this table has no row of values"),
+        (OUTLINE.removesuffix("    Examples:\n"), ":2: this outline has no Examples"),
+        (OUTLINE + TABLE + "    @p95(1s)\n    Examples:\n", ":14: this table has no row of values"),
+        (OUTLINE + "      | message | a\n      | fenced | b\n", ":11: the last cell would be ignored"),
+    ],
+    ids=["good", "XML", "group", "no column", "doc string", "header", "no table", "empty table", "open row"],
+)
+def test_an_outline_runs_as_it_is_written_or_is_refused(save, text, message):
+    path = save(text)
+    problems = feature_problems(path, read_feature(path), ())
+    assert [problem.startswith(f"{path}{message}") for problem in problems] == ([True] if message else []), problems

@@ -255,6 +255,17 @@ def test_a_project_with_one_of_our_steps_and_tags_runs_as_without_fenceline(proj
     assert not (project.folder / "reports").exists()
 
 
+@pytest.mark.parametrize("step", ['the topology "ring" is up', 'the topology "count" is up and "spout" is running'])
+def test_a_step_that_resembles_our_first_does_not_load_fenceline(project, step):
+    project.write(
+        theirs_dot_feature=THEIRS.replace("there are 5 cucumbers", step),
+        test_theirs_dot_py=THEIR_TESTS.replace('"there are 5 cucumbers"', repr(step)),
+        conftest_dot_py="import sys\ndef pytest_sessionfinish(): assert 'pydantic' not in sys.modules",
+    )
+    done = project()
+    assert done.returncode == 0 and "1 passed" in done.stdout, done.stdout
+
+
 def test_another_project_gets_no_step_as_a_fixture(project):
     project.write(theirs_dot_feature=SHARED_STEP, test_theirs_dot_py=SHARED_STEP_TESTS)
     listed = project("--fixtures", "-v").stdout
@@ -296,6 +307,37 @@ def test_a_feature_beside_ours_that_nothing_else_runs_is_not_skipped(project):
     done = project("--collect-only")
     assert done.returncode == 2 and "lost.feature:3: unknown step: Given our cluster" in done.stdout, done.stdout
     assert project("--collect-only", "ours.feature").returncode == 0
+
+
+def test_a_mistyped_first_step_is_refused_in_a_project_without_settings(project):
+    project.write(a_dot_feature=OURS.format(topology="web-iscsi").replace("topology", "toplogy"))
+    done = project("--collect-only")
+    assert done.returncode == 2 and "a.feature:3: unknown step" in done.stdout, done.stdout
+
+
+def test_a_folder_of_features_may_be_called_dist(project):
+    ours = OURS.format(topology="web-iscsi")
+    project.write(features__dist__a_dot_feature=ours, build__features__a_dot_feature=ours)
+    assert "features/dist/a.feature::test_a_cut\n\n1 test collected" in project("--collect-only").stdout
+    assert "no tests collected" in project("--collect-only", "--ignore=features/dist").stdout
+
+
+def test_a_refusal_quotes_no_password(project):
+    ours = OURS.format(topology="web-iscsi")
+    override = 'answering, with\n        """\n        %s\n        """'
+    mistakes = [
+        ours + '        When the command "mysql -pZs1secret -e x" is run on node rs-03',
+        ours + '        Wen the command "mysql -pZs2secret -e x" is run on the standby',
+        ours + '        When the command "sshpass -p Zs3secret ssh x" is run on teh standbye',
+        ours.replace("answering", override % "fencing: {extra: {ipmi: {passwd: Zs4secret}}"),
+        ours.replace("answering", override % "fencing: {password: *Zs5secret}"),
+        ours.replace("answering", override % "fencing: {password: !Zs6secret }"),
+        ours.replace("answering", override % "fencing: {password:Zs7secret}"),
+    ]
+    project.write(**{f"a{number}_dot_feature": text for number, text in enumerate(mistakes)})
+    done = project("--junitxml=junit.xml")
+    assert f"{len(mistakes)} errors" in done.stdout and "put a space after the colon" in done.stdout, done.stdout
+    assert not re.findall(r"Zs\dsecret", done.stdout + (project.folder / "junit.xml").read_text())
 
 
 def test_features_are_collected_however_they_were_saved(project):

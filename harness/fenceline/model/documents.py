@@ -187,11 +187,19 @@ def regular_file(path: Path, max_bytes: int = MAX_DOCUMENT_BYTES) -> Path:
     return path
 
 
-#: PyYAML's words for two common mistakes, and ours.
+#: {the beginning of PyYAML's words for a common mistake: ours}. An alias or a tag that it quotes may be a password.
 _PLAIN_CAUSES = {
-    "found character '\\t' that cannot start any token": "a tab: indent with spaces",
-    "found character '`' that cannot start any token": "a backtick: remove the code fence, or put the value in quotes",
+    "found character '\\t'": "a tab: indent with spaces",
+    "found character '`'": "a backtick: remove the code fence, or put the value in quotes",
+    "found undefined alias": "a value begins with *, but there is no such anchor: put the value in quotes",
+    "could not determine a constructor": "a value begins with !, but is no known tag: put the value in quotes",
 }
+
+
+def yaml_cause(error: yaml.YAMLError) -> str:
+    """Return what is wrong with a document, without the lines of it that ``error`` quotes."""
+    cause = str(getattr(error, "problem", error))
+    return next((plain for words, plain in _PLAIN_CAUSES.items() if cause.startswith(words)), cause)
 
 
 def read_text(path: Path) -> str:
@@ -220,8 +228,7 @@ def read_mapping(path: Path, error: type[Exception], expected_keys: str) -> dict
     except yaml.YAMLError as problem:
         mark = getattr(problem, "problem_mark", None)
         location = f":{mark.line + 1}:{mark.column + 1}" if mark else ""
-        cause = str(getattr(problem, "problem", problem))
-        raise error(f"{path}{location}: not YAML: {_PLAIN_CAUSES.get(cause, cause)}") from problem
+        raise error(f"{path}{location}: not YAML: {yaml_cause(problem)}") from problem
     except NotTextError as problem:
         raise error(str(problem)) from problem
     except OSError as problem:

@@ -56,6 +56,7 @@ _STRUCTURAL_KEYS = frozenset({"role", "name", "networks", "kind", "method", "lev
 #: Lists of shell commands, in which spaces and commas do not separate items.
 _COMMAND_LISTS = frozenset({"rc_local", "run", "setup"})
 _MAX_ROUNDS, _MAX_ERRORS_PER_ROUND = 10, 200
+_NO_SPACE = "there is no such field: put a space after the colon"
 
 
 @dataclass(frozen=True, slots=True)
@@ -87,7 +88,10 @@ def topology_errors_text(raw: dict[str, Any], origin: str, file: Path | None, ov
     for problem in _with_final_corrections(problems):
         keys = tuple(written_as.get(problem.keys[: index + 1], key) for index, key in enumerate(problem.keys))
         line = 0 if root is None or _is_overridden(overrides, keys) else line_of(root, keys)
-        text = ": ".join(filter(None, (".".join(map(str, problem.keys)), problem.message)))
+        path = ".".join(map(str, problem.keys))
+        if problem.message == _NO_SPACE:  # the key includes the value, which may be a password
+            path = path.partition(":")[0]
+        text = ": ".join(filter(None, (path, problem.message)))
         rows.append((line, f"  {file}:{line}: {text}" if line else f"  {text}"))
     return "\n".join([f"{origin}: {len(rows)} error(s)", *(text for _, text in sorted(rows, key=lambda row: row[0]))])
 
@@ -182,6 +186,8 @@ def _is_text(value: object) -> bool:
 
 
 def _unknown_field(location: Keys, keys: Keys, given: object, siblings: Mapping[str, Any]) -> Problem:
+    if ":" in str(keys[-1]):
+        return Problem(keys, _NO_SPACE)
     if field := field_for_option(location):
         return Problem(keys, f"there is no such field; use {field}")
     valid = sibling_fields(topology_schema(), location)

@@ -20,11 +20,12 @@ from pytest_bdd.steps import step_function_context_registry
 from fenceline.core.registry import modules
 from fenceline.core.text import text_for_search
 from fenceline.model.load import TopologyError
-from fenceline.scenario.feature_reader import feature_text, gherkin_document
+from fenceline.scenario.feature_reader import feature_text, sections_of
 from fenceline.scenario.gates import Gate
 from fenceline.scenario.grammar.reader import Reading, StepReader, UnreadableStep
 from fenceline.scenario.grammar.tokens import Names
 from fenceline.scenario.names import REPEAT, REPEAT_TAG, is_fenceline_step, slug
+from fenceline.scenario.outline_checks import outline_problems
 from fenceline.scenario.step_requirements import capability_problems, given_topology, reader_for, readings_of
 
 if TYPE_CHECKING:
@@ -68,6 +69,7 @@ def feature_problems(path: Path, feature: Any, project_folders: Sequence[Path]) 
     problems = [
         *title_problems(path),
         *tag_problems(path, feature),
+        *outline_problems(path, feature),
         *description_problems(path, feature, project_folders),
         *step_problems(path, feature, project_folders),
     ]
@@ -77,7 +79,7 @@ def feature_problems(path: Path, feature: Any, project_folders: Sequence[Path]) 
 def title_problems(path: Path) -> Iterator[str]:
     """Yield a message for each scenario that would be hidden by another one whose title gives the same test name."""
     seen: dict[str, int] = {}
-    for scenario_data in (section for section in _sections(path) if "examples" in section):
+    for scenario_data in (section for section in sections_of(path) if "examples" in section):
         line = scenario_data["location"]["line"]
         first = seen.setdefault(slug(scenario_data["name"]), line)
         if first != line:
@@ -102,7 +104,7 @@ def description_problems(path: Path, feature: Feature, project_folders: Sequence
     """
     definitions, lines = step_definitions(), feature_text(path).split("\n")
     templates = sorted(feature.scenarios.values(), key=lambda template: template.line_number)
-    for section in _sections(path):
+    for section in sections_of(path):
         start = section["location"]["line"]
         texts = list(filter(None, map(str.strip, section["description"].splitlines())))
         # Names in a step can only be read with a topology. That of the next scenario is the best guess.
@@ -119,19 +121,6 @@ def description_problems(path: Path, feature: Feature, project_folders: Sequence
                 '    begin it with Given, When, Then or And and a space, below a line "Scenario: TITLE". '
                 "If it is no step, end it with a full stop, or make it a # comment"
             )
-
-
-def _sections(path: Path) -> Iterator[Any]:
-    """Yield Gherkin's dictionaries for the feature in ``path``, and its rules, backgrounds, scenarios and Examples.
-
-    pytest-bdd's own objects lack the description of an Examples table.
-    """
-    document = gherkin_document(path)
-    sections = [document["feature"]] if "feature" in document else []
-    for section in sections:  # the list grows meanwhile
-        yield section
-        sections += [inner for child in section.get("children", ()) for inner in child.values()]
-        sections += section.get("examples", ())
 
 
 def _is_meant_as_step(line: str, reader: StepReader) -> bool:

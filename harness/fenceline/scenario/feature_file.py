@@ -6,6 +6,7 @@ pytest loads the plugin in every project, so heavy modules are imported only for
 from __future__ import annotations
 
 import contextlib
+import re
 import sys
 import types
 from collections.abc import Iterable, Iterator, Mapping, Sequence
@@ -18,7 +19,7 @@ import pytest
 
 from fenceline.core.errors import FencelineError
 from fenceline.core.registry import modules
-from fenceline.scenario.feature_search import brings_up_topology, is_feature_file, is_misnamed_feature
+from fenceline.scenario.feature_search import brings_up_topology, has_first_step, is_feature_file, is_misnamed_feature
 from fenceline.scenario.names import FENCELINE, example_row, repetition_of, slug
 from fenceline.scenario.options import has_own_settings, is_in_feature_folder, project_of
 from fenceline.scenario.run_tags import apply_tags, run_count, take_tags
@@ -33,34 +34,52 @@ def collect(path: Path, parent: pytest.Collector) -> pytest.Collector | None:
     A feature file is one if it lies in a folder of the ini option ``fenceline_features``, is named on the command line,
     or brings a topology up. See ``collect_remaining`` for the others.
     """
-    if is_misnamed_feature(path):
+    is_among_features = "features" in path.parent.parts or is_in_feature_folder(path, parent.config)
+    if is_misnamed_feature(path, is_among_features):
         return _MisnamedFile.from_parent(parent, path=path)
     if not is_feature_file(path):
         return None
-    if is_in_feature_folder(path, parent.config) or parent.session.isinitpath(path) or brings_up_topology(path):
+    if is_in_feature_folder(path, parent.config) or parent.session.isinitpath(path) or has_first_step(path):
         return FeatureFile.from_parent(parent, path=path)
     parent.config.stash.setdefault(_UNCLAIMED, {})[path] = parent
     return None
 
 
 def collect_remaining(session: pytest.Session) -> Iterator[pytest.Item]:
-    """Yield the scenarios of the files that ``collect`` left, if they have a Fenceline step and no module binds them.
+    """Yield the scenarios of the files that ``collect`` left, if no module binds them and they seem to be Fenceline's.
 
-    Their first step may be the project's own, or be missing. A project that does not use Fenceline has none.
+    Their first step may be mistyped. In a project that uses Fenceline, it may also be missing, or the project's own.
     """
-    unclaimed = session.config.stash.get(_UNCLAIMED, {})
-    if not unclaimed or not _uses_fenceline(session.config):
+    config = session.config
+    if not (unclaimed := config.stash.get(_UNCLAIMED, {})):
         return
     from pytest_bdd.feature import features as bound_features
 
-    from fenceline.scenario.feature_checks import has_fenceline_step
-
-    config = session.config
     folders = [(config.invocation_params.dir / name.partition("::")[0]).resolve() for name in config.args]
     for path, parent in unclaimed.items():
         is_selected = any(path.resolve().is_relative_to(folder) for folder in folders)
-        if is_selected and str(path) not in bound_features and has_fenceline_step(path):
+        if is_selected and str(path) not in bound_features and _seems_ours(path, config):
             yield from session.genitems(FeatureFile.from_parent(parent, path=path))
+
+
+def _seems_ours(path: Path, config: pytest.Config) -> bool:
+    if brings_up_topology(path):
+        return True
+    if not _uses_fenceline(config):
+        return False
+    from fenceline.scenario.feature_checks import has_fenceline_step
+
+    return has_fenceline_step(path)
+
+
+def is_skipped_by_name(folder: Path, config: pytest.Config) -> bool:
+    """Return whether ``folder`` has Fenceline features that pytest would skip for its name, as in features/dist."""
+    is_among_features = "features" in folder.parent.parts or is_in_feature_folder(folder, config)
+    if folder.name not in ("build", "dist") or not is_among_features:
+        return False
+    is_default = "{arch}" in config.getini("norecursedirs")
+    is_ignored = folder in [Path(path).absolute() for path in config.getoption("ignore") or ()]
+    return is_default and not is_ignored and any(map(has_first_step, filter(is_feature_file, folder.rglob("*"))))
 
 
 def _uses_fenceline(config: pytest.Config) -> bool:
@@ -110,7 +129,7 @@ def use_standard_texts(steps: Sequence[Any], project_folders: Sequence[Path]) ->
 
     Each step gets the attributes ``written`` and ``reading``. The scenarios of other test suites are left alone.
     """
-    if not any(step.name.startswith('the topology "') for step in steps):
+    if not any(re.match('the topology ".*" is up and ".*" is answering', step.name) for step in steps):
         return
     from fenceline.scenario.feature_checks import step_definitions
     from fenceline.scenario.step_requirements import reader_for
@@ -144,6 +163,12 @@ class FeatureFile(pytest.Module):
         items = cast(list[pytest.Item], super().collect())
         return [item for item in items if (repetition_of(item) or 1) <= run_count(item)]
 
+    def _refusal(self, message: str) -> Exception:
+        """Return the error with ``message``, which may quote a step's secret and goes into the JUnit file."""
+        from fenceline.core.masking import mask_command
+
+        return self.CollectError("\n".join(map(mask_command, message.splitlines())))
+
     def _getobj(self) -> types.ModuleType:
         from pytest_bdd import scenario
         from pytest_bdd.feature import features
@@ -155,11 +180,11 @@ class FeatureFile(pytest.Module):
         try:
             feature = read_feature(self.path)
         except FencelineError as error:
-            raise self.CollectError(str(error)) from None
+            raise self._refusal(str(error)) from None
         _register_steps(self)
         errors = feature_problems(self.path, feature, project_of(self.config).topologies)
         if errors:
-            raise self.CollectError("\n".join(errors))
+            raise self._refusal("\n".join(errors))
         self.templates = {f"test_{slug(title)}": template for title, template in feature.scenarios.items()}
         self.swept = frozenset(
             name for name, template in self.templates.items() if any(is_swept(step.name) for step in template.steps)

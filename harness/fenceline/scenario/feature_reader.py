@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import functools
 import re
+from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
 
@@ -68,6 +69,19 @@ def gherkin_document(path: Path) -> Any:
 @functools.lru_cache(maxsize=1)  # each check of a file asks for it
 def _parse(text: str) -> Any:
     return Parser().parse(text)
+
+
+def sections_of(path: Path) -> Iterator[Any]:
+    """Yield Gherkin's dictionaries for the feature in ``path``, and its rules, backgrounds, scenarios and Examples.
+
+    pytest-bdd's own objects lack the description of an Examples table.
+    """
+    document = gherkin_document(path)
+    sections = [document["feature"]] if "feature" in document else []
+    for section in sections:  # the list grows meanwhile
+        yield section
+        sections += [inner for child in section.get("children", ()) for inner in child.values()]
+        sections += section.get("examples", ())
 
 
 class _Parser(FeatureParser):

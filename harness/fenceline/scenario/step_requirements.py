@@ -16,9 +16,10 @@ from typing import Any, TypeVar
 import yaml
 
 from fenceline.core.errors import FencelineError
-from fenceline.model.documents import parse_yaml
+from fenceline.model.documents import parse_yaml, yaml_cause
 from fenceline.model.load import TopologyError, load_with_overrides
 from fenceline.model.topology import Topology
+from fenceline.model.variation import require_effective_overrides
 from fenceline.model.verdict import Harm
 from fenceline.scenario.grammar.reader import Reading, StepReader
 from fenceline.scenario.grammar.tokens import Names
@@ -200,7 +201,9 @@ def given_topology(steps: Iterable[Any]) -> tuple[str, str, dict[str, Any] | Non
             try:
                 changes = parse_yaml(step.docstring or "") if match[3] else None
             except yaml.YAMLError as error:
-                raise TopologyError(f"the changes to the topology {match[1]!r} are not YAML: {error}") from error
+                raise TopologyError(
+                    f"the changes to the topology {match[1]!r} are not YAML: {yaml_cause(error)}"
+                ) from error
             return match[1], match[2], changes if isinstance(changes, dict) else None
     return None
 
@@ -278,6 +281,8 @@ def capability_problems(
                 yield f"{path}:{step.line_number}: {SECOND_TOPOLOGY}"
             try:
                 topology = topology_of(steps, project_folders)
+                if given := given_topology(steps):
+                    require_effective_overrides(given[0], project_folders, given[2])
             except TopologyError as error:
                 yield f"{path}:{template.line_number}: {error}"
                 continue
