@@ -10,6 +10,7 @@ from pydantic import Field, IPvAnyAddress, ValidationError, model_validator
 from fenceline.core.errors import FencelineError
 from fenceline.model.documents import errors_text, read_mapping
 from fenceline.model.guarantees import DATABASE_PROTOCOLS
+from fenceline.model.named_files import is_yaml
 from fenceline.model.strict import Name, NodeName, SingleLine, Strict
 from fenceline.model.units import Duration
 
@@ -166,6 +167,8 @@ def load_settings(project: Path) -> AttachSettings:
         AttachError: If it has no attach.yaml, or that is invalid.
     """
     path = project / FILE
+    if not path.exists():
+        path = next(filter(is_yaml, sorted(project.glob(f"{path.stem}.*"))), path)
     if not path.exists():
         raise AttachError(
             f"there is no {FILE} in {project}: create a project with `fenceline attach MEMBER... --into DIR`, and run "
