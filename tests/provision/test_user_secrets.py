@@ -89,6 +89,41 @@ def test_the_values_of_an_encrypted_file_that_is_not_yaml_are_found(text):
     assert "MRK7x9" in set(_values_in(text))
 
 
+@pytest.mark.parametrize(
+    ("written", "rendered"),
+    [
+        ("0123456", "42798"),
+        ("0xC0FFEE", "12648430"),
+        ("12_34_56", "123456"),
+        ("12:34:56", "45296"),
+        ("471.10", "471.1"),
+    ],
+)
+def test_a_value_is_also_masked_as_ansible_renders_it(written, rendered):
+    secrets = KnownSecrets(_values_in(f"not_a_date: 2024-13-45\npin: {written}\n"))
+    assert secrets.mask(f"got {written} and {rendered}") == "got ... and ..."
+    assert rendered not in set(_values_in(f"pin: '{written}'\n"))
+
+
+@pytest.mark.parametrize(
+    "command",
+    [
+        "redis-cli AUTH {}",
+        "redis-cli -h db -p 6379 auth '{}' 2>&1",
+        "echo redis-cli AUTH {}; true",
+        "redis-cli AUTH default {}",
+        "valkey-cli HELLO 3 AUTH app {}",
+        "echo 'AUTH {}' | redis-cli",
+        "echo AUTH app {} | redis-cli",
+    ],
+)
+def test_the_password_of_a_redis_command_is_masked_from_its_step_on(command):
+    secrets = KnownSecrets()
+    shown = secrets.learn_and_remove(f'the command "{command.format("MRK7x9")}" is run on the standby')
+    assert "MRK" not in shown and shown.endswith('" is run on the standby')
+    assert secrets.mask("default got MRK7x9 2 times") == "default got ... 2 times"
+
+
 def test_a_message_that_is_made_from_attributes_is_masked():
     error = subprocess.CalledProcessError(1, ["login", "MRK7x9"])
     mask_error(error, KnownSecrets(["MRK7x9"]).mask)

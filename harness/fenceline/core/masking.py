@@ -141,6 +141,7 @@ _NAMED_ARGUMENTS = tuple(
 _ARGUMENTS = r"(?:\\\n|[^\n|;&]){0,400}?\s"
 #: ``echo`` or ``printf``, up to the text that it prints.
 _PRINT = r"""\b(?:echo[ \t]+(?:-\w+[ \t]+)?|printf[ \t]+(?:["']%s(?:\\n)?["'][ \t]+)?+)"""
+_REDIS_CLIENT = r"\b(?:redis|valkey|keydb)-cli\b"
 #: The text that precedes a secret without a name, such as ``mysql -p``.
 _PREFIXES = tuple(
     re.compile(pattern, re.MULTILINE)
@@ -149,7 +150,11 @@ _PREFIXES = tuple(
         rf"\b(?:sshpass|fence_\w+|pcs|mongo\w*)(?=\s){_ARGUMENTS}-p[ \t]*",
         *(rf"\bipmitool\b{_ARGUMENTS}-{letter}[ \t]*" for letter in "Pky"),
         *(rf"\bsnmp\w+(?=\s){_ARGUMENTS}-{letter}[ \t]*" for letter in "cAX"),
-        rf"\bredis-cli\b{_ARGUMENTS}-a[ \t]+",
+        rf"{_REDIS_CLIENT}{_ARGUMENTS}-a[ \t]+",
+        # AUTH [USER] PASSWORD. A message may go on after the command, so either word may be the password.
+        rf"{_REDIS_CLIENT}{_ARGUMENTS}(?i:auth2?)[ \t]+(?!default[ \t])",
+        rf"""{_REDIS_CLIENT}{_ARGUMENTS}(?i:auth2?)[ \t]+(?:[\w.@-]+|'[\w.@-]+')[ \t]+(?!\d?[<>]|#)""",
+        rf"""{_PRINT}["']?(?i:auth)[ \t]+(?:[\w.@-]+[ \t]+(?![|\s]))?(?=[^\n|]*\|[^\n|]*{_REDIS_CLIENT})""",
         rf"\bldap\w+(?=\s){_ARGUMENTS}-w[ \t]*",
         rf"\b(?:curl|smbclient|net)(?=\s){_ARGUMENTS}(?:-[uU]|--user)[ \t=]*[\"']?[\w.@\\-]+[:%]",
         r"passw\w*_script\W{1,9}(?:[\w\"=/ ]{0,20}/)?echo[ \t]+",
@@ -222,7 +227,7 @@ _WORD_START, _WORD_END = r"(?<![\w<./-])", r"(?![\w=/-]|\.\w)"
 #: A name, up to the value after it: ``name=``, ``name: `` or ``name ``.
 _LABEL = re.compile(rf"""(?<![\w.-])-*{_NAME}["']?(?:[ \t]*[=:][ \t]*|[ \t]+)["']?\Z""")
 #: Most of ``_PREFIXES`` end in an option or a secret's name. Trying them all at each "1" of a log would be slow.
-_MAY_PRECEDE_SECRET = re.compile(r"""(?i)(?:\s-[a-z]|\bby|\w:|(?:auth-pass|user)\s+\S+)[ \t]*["']?\Z""")
+_MAY_PRECEDE_SECRET = re.compile(r"""(?i)(?:\s-[a-z]|\bby|\w:|\bauth|(?:auth-pass|auth|user)\s+\S+)[ \t]*["']?\Z""")
 _MAX_CONTEXT_LENGTH = 200
 #: pytest's diff of two long strings leaves out their common start and end, and puts no ellipsis there.
 _SHORTENED_DIFF = re.compile(r"Skipping \d+ identical (?:leading|trailing) characters")

@@ -9,6 +9,7 @@ import subprocess
 import tempfile
 from collections import defaultdict
 from collections.abc import Iterable, Iterator, Mapping
+from datetime import date
 from itertools import pairwise
 from pathlib import Path
 
@@ -78,6 +79,15 @@ def _values_in(text: str) -> Iterator[str]:
         for before, token in pairwise(yaml.scan(re.sub(r"(?m)^\t+", "", text))):
             if isinstance(token, yaml.ScalarToken) and not isinstance(before, yaml.KeyToken):
                 yield token.value
+                yield from _as_ansible_reads(token)
+
+
+def _as_ansible_reads(token: yaml.ScalarToken) -> Iterator[str]:
+    """Yield a number or a date as a template renders it. Ansible reads YAML 1.1, in which 0123456 is 42798."""
+    with contextlib.suppress(yaml.YAMLError, ValueError):
+        value = yaml.safe_load(token.value) if token.plain else None
+        if isinstance(value, int | float | date) and not isinstance(value, bool):
+            yield str(value)
 
 
 def configured_secrets(cluster: ProvisionedCluster, cluster_files: Mapping[str, str]) -> set[str]:
