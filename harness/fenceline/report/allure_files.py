@@ -24,14 +24,16 @@ FIGURES_LABEL, TITLE_LABEL = "downtime", "scenario"
 RUN_FOLDER, GATED_FOLDER = "run folder", "gated run folder"
 #: The key of a result that holds its fields as they are without the comparison with earlier builds. Allure ignores it.
 WITHOUT_TREND = "fencelineWithoutTrend"
+#: The end of the name of a result that stands for a file which pytest could not collect.
+NOT_COLLECTED = "-not-collected-result.json"
 _WORST_FIRST = (Status.FAILED, Status.BROKEN, Status.UNKNOWN, Status.SKIPPED, Status.PASSED)
 _SUITE_LABELS = (LabelType.PARENT_SUITE, LabelType.SUITE, LabelType.SUB_SUITE)
 
 
-def read_results(folder: Path) -> dict[Path, Result]:
+def read_results(folder: Path, suffix: str = "-result.json") -> dict[Path, Result]:
     """Return the results in ``folder`` by file. Unreadable ones are left for Allure to report."""
     results = {}
-    for path in sorted(folder.glob("*-result.json")):
+    for path in sorted(folder.glob(f"*{suffix}")):
         with suppress(OSError, ValueError):
             if isinstance(result := json.loads(path.read_bytes()), dict):
                 results[path] = result
