@@ -36,6 +36,7 @@ from fenceline.scenario.feature_file import (
     collect,
     collect_remaining,
     group_by_cluster,
+    holds_features,
     is_skipped_by_name,
     steps_of,
     use_standard_texts,
@@ -103,6 +104,7 @@ _MARKER_OPTIONS = "service", "changes", "repeat", "gates"
 _HAS_SCENARIOS = "fenceline_has_scenarios"  # the channel on which an xdist worker tells its controller so
 _SEED = "fenceline_seed"  # an xdist worker takes the seed that its controller prints
 _ALLURE_BRIDGE = "fenceline-allure"
+_ALLURE_COLLECTION = "fenceline-allure-collection"
 _KNOWN_DEFECT = "taken for a known defect"
 _ID_SUFFIX = "fenceline_id_suffix"
 _SWEEP_POINTS = "fenceline_sweep_points"  # the report's attribute that brings _POINTS back from a forked process
@@ -159,6 +161,15 @@ def pytest_configure(config: pytest.Config) -> None:
 def _is_remote_worker(config: pytest.Config) -> bool:
     """Such a worker may have only some repetitions of a scenario, so it neither merges them nor checks their gates."""
     return config.pluginmanager.has_plugin("fenceline.chaos.workers.remote_scenarios")
+
+
+def pytest_collectstart(collector: pytest.Collector) -> None:
+    config = collector.config
+    wants_allure = config.getoption("--alluredir", None) and not config.pluginmanager.has_plugin(_ALLURE_COLLECTION)
+    if wants_allure and holds_features(collector):
+        from fenceline.report.allure_collection import CollectionResults
+
+        config.pluginmanager.register(CollectionResults(config, holds_features), _ALLURE_COLLECTION)
 
 
 def pytest_itemcollected(item: pytest.Item) -> None:

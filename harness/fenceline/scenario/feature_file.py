@@ -82,6 +82,14 @@ def is_skipped_by_name(folder: Path, config: pytest.Config) -> bool:
     return is_default and not is_ignored and any(map(has_first_step, filter(is_feature_file, folder.rglob("*"))))
 
 
+def holds_features(collector: pytest.Collector) -> bool:
+    """Return whether ``collector`` is a Fenceline feature, or a folder or a module in ``fenceline_features``."""
+    if isinstance(collector, FeatureFile | _MisnamedFile):
+        return True
+    is_path = isinstance(collector, pytest.File | pytest.Directory)
+    return is_path and is_in_feature_folder(collector.path, collector.config)
+
+
 def _uses_fenceline(config: pytest.Config) -> bool:
     """Return whether a scenario or the project's own code has loaded Fenceline's steps, or a setting names it."""
     return "fenceline.api.scenario" in sys.modules or has_own_settings(config)
