@@ -49,6 +49,7 @@ from fenceline.report.allure_masking import StepText, all_steps, mask_result
 from fenceline.report.allure_metadata import GATE_CHECK, with_category, write_metadata
 from fenceline.report.allure_results import POINT, REPETITION, merge_runs
 from fenceline.report.attachments import attach_tables, is_active
+from fenceline.report.old_reports import move_old_results
 from fenceline.report.stats import run_failover_time
 from fenceline.report.tables import conditions_text, failover_durations
 
@@ -391,6 +392,7 @@ class AllureBridge:
         results = self.config.getoption("--alluredir", None)
         if not results or self.history_file is None or hasattr(self.config, "workerinput"):
             return
+        move_old_results(Path(results), self.problems.append)
         folders = run_folders(read_results(Path(results)).values())
         runs = []
         if folders:

@@ -13,17 +13,17 @@ import shutil
 import subprocess
 import tempfile
 from collections.abc import Sequence
-from contextlib import suppress
 from pathlib import Path
-from typing import Any
 from urllib.parse import quote
 
 from fenceline.core.errors import FencelineError
 from fenceline.core.paths import confined, plain_file, replace_file
 from fenceline.core.places import cache_dir
 from fenceline.report.allure_copy import RELATIVE_LINKS, prepare_copy
+from fenceline.report.allure_history import MASKED, mask_history, read_history, write_history
 from fenceline.report.allure_metadata import categories
 from fenceline.report.history import Figures
+from fenceline.report.old_reports import mark_as_masked
 
 VERSION = "3.18.0"
 INSTALL_TIMEOUT_S, GENERATE_TIMEOUT_S = 300, 300
@@ -82,12 +82,13 @@ def allure_html(results: Path, target: Path, trend: Path | None = None, runs: Se
     if node is None:
         raise NoAllure("no Allure report: Node is not installed (apt-get install nodejs npm)")
     history = plain_file(target.absolute().with_suffix(".history.jsonl"))
+    mask_history(history)
     program = _installed_program()
     with tempfile.TemporaryDirectory(prefix="fl-allure-") as scratch:
         digest = hashlib.sha256(" ".join(sorted(os.listdir(results))).encode()).hexdigest()
         linked = prepare_copy(results, Path(scratch) / RESULTS, target.absolute().parent, runs)
         working_history = Path(scratch) / "history.jsonl"
-        _write_history(working_history, [entry for entry in _read_history(history) if entry.get(_DIGEST) != digest])
+        write_history(working_history, [entry for entry in read_history(history) if entry.get(_DIGEST) != digest])
         # Allure 3 reads categories from its configuration, and not from the results.
         (Path(scratch) / "allurerc.json").write_text(json.dumps({"categories": categories()}))
         _run(
@@ -114,25 +115,10 @@ def allure_html(results: Path, target: Path, trend: Path | None = None, runs: Se
         text = text.replace("</head>", f"{_AWAIT_DATA}{RELATIVE_LINKS}{_TALL_FRAMES}</head>", 1)
         link = _TREND_LINK.format(quote(os.path.relpath(trend, target.parent))) if trend else ""
         text = re.sub("<body[^>]*>", lambda body: body[0] + link + _NO_SCRIPTS, text, count=1)
-        replace_file(target, text)
-        entries = _read_history(working_history)
-        _write_history(history, [*entries[:-1], *(entry | {_DIGEST: digest} for entry in entries[-1:])])
+        replace_file(target, mark_as_masked(text))
+        entries = read_history(working_history)
+        write_history(history, [*entries[:-1], *(entry | MASKED | {_DIGEST: digest} for entry in entries[-1:])])
     return target
-
-
-def _read_history(path: Path) -> list[dict[str, Any]]:
-    """Return the entries of Allure's history. A line that an interrupted job cut short would stop Allure."""
-    entries = []
-    if path.exists():
-        for line in path.read_bytes().splitlines():
-            with suppress(ValueError):
-                if isinstance(entry := json.loads(line), dict):
-                    entries.append(entry)
-    return entries
-
-
-def _write_history(path: Path, entries: list[dict[str, Any]]) -> None:
-    replace_file(path, "".join(f"{json.dumps(entry)}\n" for entry in entries))
 
 
 def _installed_program() -> Path:

@@ -39,6 +39,7 @@ from fenceline.model.units import parse_duration
 from fenceline.model.verdict import Verdict, time_scale_text
 from fenceline.report.changes import flat_settings
 from fenceline.report.history_migration import MIGRATIONS, era_of, titles_of, upgraded_settings
+from fenceline.report.old_texts import keep_original
 from fenceline.report.stats import Duration, run_failover_time
 
 NAME = "history.sqlite"
@@ -230,9 +231,16 @@ def opened(path: Path | str) -> Iterator[sqlite3.Connection]:
     path = database_file(Path(path))
     path.parent.mkdir(parents=True, exist_ok=True)
     with closing(sqlite3.connect(path, timeout=30)) as db:
+        if has_earlier_format(db):
+            keep_original(path)
         _prepare(db)
         with db:
             yield db
+
+
+def has_earlier_format(db: sqlite3.Connection) -> bool:
+    """Return whether ``opened`` would convert the history ``db``."""
+    return bool(0 < db.execute("PRAGMA user_version").fetchone()[0] < _VERSION)
 
 
 def _prepare(db: sqlite3.Connection) -> None:

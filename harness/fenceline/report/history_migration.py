@@ -15,9 +15,11 @@ from contextlib import suppress
 from fenceline.core.masking import KnownSecrets, mask
 from fenceline.model.documents import parse_json
 from fenceline.model.fault_migration import MERGED_FAULTS
-from fenceline.model.saved_secrets import masked, masked_setting
+from fenceline.model.saved_secrets import masked, masked_setting, secrets_in
 from fenceline.model.topology_migration import HAPROXY_AGENT_OF_2_0
+from fenceline.model.verdict import Verdict
 from fenceline.report.changes import HIDDEN
+from fenceline.report.old_texts import opening_of
 
 _FIRST_ERA = "Fenceline 1.0"
 #: By the name of each earlier era: why its figures are not comparable with today's.
@@ -28,6 +30,7 @@ ERAS = {
     )
 }
 _PLACEHOLDER = re.compile(r"<[^<>]+>")
+_NAMED = re.compile(r"(?:nodes|networks|services)\.(.+)\.(?:role|failover_budget)")
 _GUEST_RELEASE = re.compile(r"((?:nodes\.[^.]+\.)?guest|upgrade)\.release")
 
 
@@ -71,15 +74,20 @@ def titles_of(rows: Sequence[sqlite3.Row]) -> list[str]:
 
 def _from_1(db: sqlite3.Connection) -> None:
     """Format 1 has no eras, and may have secrets."""
+    names: dict[str, set[str]] = {}  # those of the nodes, networks and services of each topology
     for key, text in db.execute("SELECT topology_key, settings FROM settings").fetchall():
         settings = {path: _without_secret(path, str(value)) for path, value in json.loads(text).items()}
+        names[key] = {match[1] for match in map(_NAMED.fullmatch, settings) if match}
         if era := era_of(settings):
             db.execute("INSERT OR IGNORE INTO era VALUES (?, ?)", (key, era))
         converted = json.dumps(upgraded_settings(settings))
         db.execute("UPDATE settings SET settings = ? WHERE topology_key = ?", (converted, key))
     without_secrets = KnownSecrets().remove_from_title
-    for run, *texts in db.execute("SELECT id, scenario, origin, reason FROM run").fetchall():
-        shown = [without_secrets(texts[0]), without_secrets(texts[1]), mask(texts[2])]
+    query = "SELECT id, topology_key, verdict, scenario, origin, reason FROM run"
+    for run, key, verdict, *texts in db.execute(query).fetchall():
+        # The reason for a pass quotes neither a step nor a node.
+        reason = mask(texts[2]) if verdict == Verdict.PASS else opening_of(texts[2], names.get(key, ()))
+        shown = [without_secrets(texts[0]), without_secrets(texts[1]), reason]
         if shown != texts:
             db.execute("UPDATE run SET scenario = ?, origin = ?, reason = ? WHERE id = ?", (*shown, run))
     tables = {name for (name,) in db.execute("SELECT name FROM sqlite_master WHERE type = 'table'")}
@@ -100,7 +108,8 @@ def _mask_findings(db: sqlite3.Connection) -> None:
         with suppress(ValueError, TypeError, AttributeError, KeyError):  # readers skip a damaged record
             record = parse_json(text)
             finding = record["finding"]
-            finding["explanation"] = [mask(sentence) for sentence in finding.get("explanation", ())]
+            secrets = secrets_in(record.get("reproducer"))
+            finding["explanation"] = [secrets.mask(sentence) for sentence in finding.get("explanation", ())]
             if masked(record.get("reproducer")) != record.get("reproducer"):
                 del record["reproducer"]
             db.execute("UPDATE chaos_finding SET record = ? WHERE id = ?", (json.dumps(record), key))

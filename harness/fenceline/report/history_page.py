@@ -10,6 +10,7 @@ from urllib.parse import quote
 
 from fenceline.report.drawing.trend_plots import phases_svg, plot_svg, sparkline_svg
 from fenceline.report.history import Figures, versions_text
+from fenceline.report.old_reports import mark_as_masked
 from fenceline.report.overview import COLUMNS, RECENT_BUILDS, overview, seconds_text
 from fenceline.report.pages import render
 
@@ -17,7 +18,7 @@ from fenceline.report.pages import render
 def history_page(all_runs: Sequence[Figures], base: Path) -> str:
     """Return the page for ``all_runs``, which are sorted oldest first. Links are relative to the folder ``base``."""
     table = overview(all_runs)
-    return render(
+    page = render(
         "history.html.j2",
         overview=table,
         latest=max((row.latest.build for row in table.rows), default=None),
@@ -30,6 +31,7 @@ def history_page(all_runs: Sequence[Figures], base: Path) -> str:
         seconds_text=seconds_text,
         versions_text=versions_text,
     )
+    return mark_as_masked(page)
 
 
 def _href(run: Figures, base: Path) -> str:

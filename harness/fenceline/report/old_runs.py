@@ -35,6 +35,7 @@ from fenceline.model.run_migration import RUNS
 from fenceline.model.saved_secrets import hide
 from fenceline.model.stored_data import FORMAT_KEY
 from fenceline.report.old_campaigns import make_campaigns_publishable
+from fenceline.report.old_reports import make_reports_publishable
 from fenceline.report.own_files import ORIGINALS
 
 _AUDIT_LOG = "audit.log"
@@ -44,7 +45,7 @@ _ERRORS = OSError, ValueError, TypeError, AttributeError, EOFError, zlib.error, 
 
 
 def make_all_publishable(reports: Path, progress: Callable[[str], object]) -> None:
-    """Do ``make_publishable`` for each run below ``reports``, and the like for campaigns and the audit log."""
+    """Do ``make_publishable`` for each run in ``reports``, and the like for campaigns, histories and the audit log."""
     count, store = 0, store_of(reports / "run")
     for folder in _runs_below(reports):
         try:
@@ -57,6 +58,7 @@ def make_all_publishable(reports: Path, progress: Callable[[str], object]) -> No
         except OSError as error:
             progress(f"{copy.parent} may have secrets: move it away before you publish {reports} ({error.strerror})")
     make_campaigns_publishable(reports, progress)
+    make_reports_publishable(reports, progress)
     if count:
         progress(f"moved the private files of {count} earlier runs from {reports} to {store}")
     if (audit_log := reports / _AUDIT_LOG).is_file() and not audit_log.is_symlink():

@@ -42,8 +42,10 @@ def _updated_history(args: argparse.Namespace) -> Iterator[sqlite3.Connection]:
     import sqlite3
 
     from fenceline.report import history
+    from fenceline.report.old_runs import make_all_publishable
 
     base = _runs_of_history(args)
+    make_all_publishable(base if args.runs_dir else base.parent, log_progress)  # before their reasons are recorded
     path = Path(args.history) if args.history else base.parent / history.NAME
     if not path.is_file() and not any(base.glob("*/verdict.json")):
         raise _no_runs(base)  # Check first, so that no empty history is created.
@@ -64,18 +66,22 @@ def report(args: argparse.Namespace) -> int:
     from fenceline.report.allure_html import NoAllure, allure_html, results_folder
     from fenceline.report.allure_trend import show_trend
     from fenceline.report.history_page import history_page
-    from fenceline.report.old_runs import make_all_publishable
+    from fenceline.report.old_reports import move_old_results
 
     base = _runs_of_history(args)
-    make_all_publishable(base if args.runs_dir else base.parent, log_progress)
     target = Path(args.output) if args.output else confined(base.parent, "history.html")
-    with _updated_history(args) as db:
-        runs = history.runs(db)
+    try:
+        with _updated_history(args) as db:
+            runs = history.runs(db)
+    except NoHistoryError:
+        _report_collection_errors(args.allure, base, target.parent)
+        raise
     target.parent.mkdir(parents=True, exist_ok=True)
     write_output(target, history_page(runs, target.parent.resolve()))
     print(target)
     try:
-        results = results_folder(args.allure, base.parent)
+        move_old_results(results_folder(args.allure, base.parent), log_progress)
+        results = results_folder(args.allure, base.parent)  # which may be empty now
         show_trend(results, runs)  # in place, because a plain `allure generate` may follow
         print(allure_html(results, confined(target.parent, "allure.html"), target, runs))
     except NoAllure as error:
@@ -83,6 +89,19 @@ def report(args: argparse.Namespace) -> int:
             raise
         log_progress(error.message)
     return 0
+
+
+def _report_collection_errors(chosen: str | None, base: Path, folder: Path) -> None:
+    """Write the Allure report into ``folder`` without any run, if it shows features that pytest refused."""
+    from fenceline.report.allure_files import NOT_COLLECTED, read_results
+    from fenceline.report.allure_html import NoAllure, allure_html, results_folder
+    from fenceline.report.old_reports import move_old_results
+
+    with suppress(NoAllure):
+        if read_results(results := results_folder(chosen, base.parent), NOT_COLLECTED):
+            move_old_results(results, log_progress)
+            folder.mkdir(parents=True, exist_ok=True)
+            print(allure_html(results, confined(folder, "allure.html")))
 
 
 def trend(args: argparse.Namespace) -> int:
