@@ -13,6 +13,8 @@ from typing import Any
 
 import pytest
 
+from tests.report.allure_tools import tools  # noqa: F401
+
 CHECKOUT = Path(__file__).resolve().parents[2]
 
 CONFTEST = """

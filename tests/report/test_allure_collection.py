@@ -8,7 +8,6 @@ import pytest
 
 from fenceline.cli import main
 from fenceline.report.allure_files import read_results
-from tests.report.test_allure_html import tools  # noqa: F401
 
 pytestmark = pytest.mark.integration
 GOOD = 'Feature: Office\n  Scenario: Up\n    Given the topology "web-iscsi" is up and "web" is answering\n'
@@ -63,7 +62,7 @@ def test_another_project_gets_no_result_and_loads_no_report(features, tmp_path):
     assert "fenceline.report.allure" not in (tmp_path / "loaded").read_text()
 
 
-def test_the_report_shows_it_even_without_any_run(features, tools, tmp_path, monkeypatch):  # noqa: F811
+def test_the_report_shows_it_even_without_any_run(features, tools, tmp_path, monkeypatch):
     (features / "office.feature").write_text(BAD)
     session(features)
     monkeypatch.setenv("LOOK", str(tmp_path / "given"))

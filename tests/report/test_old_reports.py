@@ -11,7 +11,6 @@ from fenceline.report.old_runs import make_all_publishable
 from fenceline.report.old_texts import opening_of
 from tests.chaos.migrations.saved_files import execute, restore
 from tests.publishing.planted import leaks
-from tests.report.test_allure_html import tools  # noqa: F401
 
 SECRETS = {"topology": "Ol1meta9x", "step": "Ol2step9x", "word": "tiger"}
 REASON = 'steps: "And the output of "echo Ol2step9x Ol1meta9x tiger" on the standby contains "x"" failed at 44.218 s'
@@ -49,7 +48,7 @@ def test_the_secrets_leave_and_the_figures_and_the_originals_stay(reports, tmp_p
     assert set(before.values()) <= set(contents(tmp_path / ".fenceline").values())
 
 
-def test_new_pages_and_messages_stay(reports, tools, tmp_path):  # noqa: F811
+def test_new_pages_and_messages_stay(reports, tools, tmp_path):
     node = (tools / "node").read_text().replace("<html>", "<title> Fenceline </title>")
     entry = json.dumps({"testResults": {"a.b": {"message": "printed `42`"}}})
     (tools / "node").write_text(node.replace('{"uuid": "new"}', entry))
@@ -61,7 +60,7 @@ def test_new_pages_and_messages_stay(reports, tools, tmp_path):  # noqa: F811
 
 
 @pytest.mark.parametrize("place", ["allure-results", "reports/allure-results"])
-def test_earlier_results_get_into_no_new_report(reports, tools, tmp_path, monkeypatch, place):  # noqa: F811
+def test_earlier_results_get_into_no_new_report(reports, tools, tmp_path, monkeypatch, place):
     (folder := tmp_path / place).mkdir(exist_ok=True)
     labels = [{"name": "framework", "value": "pytest"}, {"name": "verdict", "value": "FAIL"}]
     old = RESULT | {"labels": labels, "steps": [{"name": REASON, "attachments": [{"source": "a-attachment.txt"}]}]}
