@@ -131,6 +131,7 @@ def test_a_scenario_is_not_compared_with_a_variation_that_pytest_refuses(folders
         ("stack: {token: 30s}", True),
         ("fencing: {delay: {rs-01: 60s}}", True),
         ("services: {web: {failover_budget: 5s}}", False),
+        ("stack: {token: 30s, config: whole}", True),
         ("stack: {token: 30s, config: mirror}", False),
     ],
 )

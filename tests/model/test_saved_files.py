@@ -53,6 +53,8 @@ def test_two_files_of_one_name_are_refused(save, load):
     [
         "topologies/web-iscsi (1).yaml",
         "topologies/production.yaml",
+        "topologies/production/site.yaml",
+        "tests/topologies/web-iscsi (1).yaml",
         "tests/ha/topologies/web-iscsi.yaml",
         "topologies/web-iscsi.yaml.yaml",
         "topologies/web-iscsi.yalm",
@@ -94,6 +96,7 @@ def test_backups_playbooks_and_other_topologies_are_left_alone(save, load):
     for folder in ("venv/lib/site-packages", ".git", "reports", "vendor"):
         save(f"{folder}/topologies/web-iscsi.yaml")
     save("vendor/harness/fenceline/__init__.py", "")
+    save("vars/web-iscsi.yml", "nodes: [a, b]\n")
     save("web-iscsi.yml", "- hosts: all\n  tasks: []\n")
     assert load().services["web"].failover_budget == 30
 

@@ -121,6 +121,8 @@ TABLE = "      | message |\n      | fenced  |\n"
         (OUTLINE + TABLE, None),
         (OUTLINE.replace("boot_time: 5s", "description: <cib> <b>a</b>") + TABLE, None),
         (OUTLINE.replace("<message>", "(?P<any>a)<message>") + TABLE, None),
+        (OUTLINE.replace("<message>", "<title><message></title> < a > b") + TABLE, None),
+        (OUTLINE.replace("<message>", "< message >") + TABLE, ":10: there is no column for < message >"),
         (OUTLINE.replace("<message>", "<msg>") + TABLE, ":10: there is no column for <msg>, only message"),
         (OUTLINE.replace("boot_time: 5s", "description: <Message>") + TABLE, ":10: there is no column for <Message>"),
         (OUTLINE + "      | message |\n", ":10: this table has no row of values"),
@@ -128,7 +130,19 @@ TABLE = "      | message |\n      | fenced  |\n"
         (OUTLINE + TABLE + "    @p95(1s)\n    Examples:\n", ":14: this table has no row of values"),
         (OUTLINE + "      | message | a\n      | fenced | b\n", ":11: the last cell would be ignored"),
     ],
-    ids=["good", "XML", "group", "no column", "doc string", "header", "no table", "empty table", "open row"],
+    ids=[
+        "good",
+        "XML",
+        "group",
+        "element",
+        "spaces",
+        "no column",
+        "doc string",
+        "header",
+        "no table",
+        "empty table",
+        "open row",
+    ],
 )
 def test_an_outline_runs_as_it_is_written_or_is_refused(save, text, message):
     path = save(text)

@@ -333,10 +333,14 @@ def test_a_refusal_quotes_no_password(project):
         ours.replace("answering", override % "fencing: {password: *Zs5secret}"),
         ours.replace("answering", override % "fencing: {password: !Zs6secret }"),
         ours.replace("answering", override % "fencing: {password:Zs7secret}"),
+        ours.replace("answering", override % "fencing: {extra: {ipmi: {passwd Zs8secret}}}"),
+        ours.replace("answering", override % "fencing: {extra: {ipmi: {passwd: a,Zs9secret}}}"),
+        ours.replace("answering", override % "stack: {token: soon}"),
     ]
     project.write(**{f"a{number}_dot_feature": text for number, text in enumerate(mistakes)})
     done = project("--junitxml=junit.xml")
-    assert f"{len(mistakes)} errors" in done.stdout and "put a space after the colon" in done.stdout, done.stdout
+    assert f"{len(mistakes)} errors" in done.stdout and "a space after the colon" in done.stdout, done.stdout
+    assert "stack.token: 'soon' is not a duration" in done.stdout
     assert not re.findall(r"Zs\dsecret", done.stdout + (project.folder / "junit.xml").read_text())
 
 

@@ -226,6 +226,7 @@ def attempt(observer, project, host, tmp_path, monkeypatch):
     monkeypatch.setattr("fenceline.guest.seed._tar", lambda files: b"")  # it works in memory, and takes long
     output, file = tmp_path / "output", project / "input.yaml"
     file.write_text("mutant")
+    monkeypatch.setenv("XDG_STATE_HOME", str(output / "state"))  # a run has a private folder there
     parsed, parse_yaml = {}, documents.parse_yaml
     # writing and parsing YAML would take most of the time
     monkeypatch.setattr(

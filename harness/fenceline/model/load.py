@@ -31,7 +31,7 @@ from fenceline.model.host_access import (
     project_files,
     provisioning_rights,
 )
-from fenceline.model.named_files import is_yaml, named_files, near_misses
+from fenceline.model.named_files import is_yaml, named_files, near_misses, yaml_files_near
 from fenceline.model.probes import unprobed_services
 from fenceline.model.project_files import with_all_sources
 from fenceline.model.provision_cache import (
@@ -66,8 +66,9 @@ def find_topology(name: str, project_folders: Sequence[Path] = ()) -> Path:
     if is_yaml(Path(name)) and os.path.isfile(name):
         return Path(name)
     for folder in project_folders:
-        place = folder / name  # the name may begin with a subfolder
-        if path := named_files(place.parent, TopologyError).get(place.name):
+        if path := named_files(folder, TopologyError).get(name):
+            return path
+        if "/" in name and os.path.isfile(path := folder / f"{name}.yaml"):
             return path
     for path in _meant_instead(name, project_folders):
         raise TopologyError(
@@ -92,12 +93,11 @@ def find_topology(name: str, project_folders: Sequence[Path] = ()) -> Path:
 def _meant_instead(name: str, project_folders: Sequence[Path]) -> Iterator[Path]:
     """Yield the project's topologies that have ``name`` inside, or nearly have it as their file name."""
     named = re.compile(rf"""(?m)^name:\s+["']?{re.escape(name)}["']?\s*(#.*)?$""")
-    for folder in (folder for folder in project_folders if real_path(folder) != real_path(TOPOLOGY_DIR)):
-        yield from (path for path in _files(folder) if named.search(text_for_search(path)))
-    for path in near_misses(name, project_folders):
-        # A playbook or a schedule may have that name too.
-        is_topology = re.search(r"""(?m)^[ {]*"nodes"\s*:|^nodes\s*:""", text_for_search(path))
-        if is_topology and real_path(path.parent) != real_path(TOPOLOGY_DIR):
+    candidates = [path for path in yaml_files_near(project_folders) if named.search(text_for_search(path))]
+    for path in (*candidates, *near_misses(name, project_folders)):
+        # A playbook, its variables or a schedule may have that name too.
+        keys = re.findall(r"""(?m)^(?:[ {]*")?(nodes|networks)"?\s*:""", text_for_search(path))
+        if len(set(keys)) == 2 and real_path(path.parent) != real_path(TOPOLOGY_DIR):
             yield path
 
 

@@ -55,6 +55,14 @@ def near_misses(name: str, folders: Iterable[Path]) -> Iterator[Path]:
                 yield Path(path)
 
 
+def yaml_files_near(folders: Iterable[Path]) -> Iterator[Path]:
+    """Yield the YAML files in and below ``folders``, and in the project's other folders of the same name."""
+    for folder in map(Path.absolute, folders):
+        for plain, path in _files_below(folder.parent):
+            if plain.endswith(_SUFFIXES) and f"/{folder.name}/" in path[len(str(folder.parent)) :]:
+                yield Path(path)
+
+
 @functools.lru_cache(maxsize=8)  # a session looks each scenario's topology up several times
 def _files_below(top: Path) -> list[tuple[str, str]]:
     """Return (plain name, path) of the user's files below ``top``, the nearest first, up to ``_MAX_SEARCHED``."""

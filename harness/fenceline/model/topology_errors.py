@@ -56,7 +56,9 @@ _STRUCTURAL_KEYS = frozenset({"role", "name", "networks", "kind", "method", "lev
 #: Lists of shell commands, in which spaces and commas do not separate items.
 _COMMAND_LISTS = frozenset({"rc_local", "run", "setup"})
 _MAX_ROUNDS, _MAX_ERRORS_PER_ROUND = 10, 200
-_NO_SPACE = "there is no such field: put a space after the colon"
+_NO_VALUE = (
+    "an entry has no value: write KEY: VALUE with a space after the colon, and put a value with a comma in quotes"
+)
 
 
 @dataclass(frozen=True, slots=True)
@@ -88,9 +90,8 @@ def topology_errors_text(raw: dict[str, Any], origin: str, file: Path | None, ov
     for problem in _with_final_corrections(problems):
         keys = tuple(written_as.get(problem.keys[: index + 1], key) for index, key in enumerate(problem.keys))
         line = 0 if root is None or _is_overridden(overrides, keys) else line_of(root, keys)
-        path = ".".join(map(str, problem.keys))
-        if problem.message == _NO_SPACE:  # the key includes the value, which may be a password
-            path = path.partition(":")[0]
+        # Such a key may be a piece of a password, as in {password: a,b}, and messages are published.
+        path = ".".join(map(str, problem.keys[:-1] if problem.message == _NO_VALUE else problem.keys))
         text = ": ".join(filter(None, (path, problem.message)))
         rows.append((line, f"  {file}:{line}: {text}" if line else f"  {text}"))
     return "\n".join([f"{origin}: {len(rows)} error(s)", *(text for _, text in sorted(rows, key=lambda row: row[0]))])
@@ -149,6 +150,10 @@ def _field_problems(draft: dict[str, Any], items: Sequence[Mapping[str, Any]]) -
 def _problem(draft: dict[str, Any], item: Mapping[str, Any]) -> Problem:
     keys, given = _keys_in(draft, item["loc"], item["type"] == "missing"), item.get("input")
     match item:
+        case {"type": "extra_forbidden" | "string_type", "input": None} if isinstance(keys[-1], str) and (
+            keys[-1] not in sibling_fields(topology_schema(), item["loc"])
+        ):
+            return Problem(keys, _NO_VALUE)
         case {"type": "extra_forbidden"}:
             return _unknown_field(item["loc"], keys, given, _value_at(draft, keys[:-1]))
         case {"type": "union_tag_invalid", "ctx": {"tag": tag, "expected_tags": expected}}:
@@ -186,8 +191,6 @@ def _is_text(value: object) -> bool:
 
 
 def _unknown_field(location: Keys, keys: Keys, given: object, siblings: Mapping[str, Any]) -> Problem:
-    if ":" in str(keys[-1]):
-        return Problem(keys, _NO_SPACE)
     if field := field_for_option(location):
         return Problem(keys, f"there is no such field; use {field}")
     valid = sibling_fields(topology_schema(), location)

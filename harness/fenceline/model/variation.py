@@ -7,6 +7,7 @@ a slash is a file on the nodes.
 from __future__ import annotations
 
 import contextlib
+import os
 from collections.abc import Iterator, Sequence
 from pathlib import Path
 from typing import Any
@@ -52,9 +53,14 @@ def require_effective_overrides(name: str, project_folders: Sequence[Path], chan
     Raises:
         TopologyError: If one only describes a cluster that runs the user's own configuration.
     """
-    paths = [path for path, _ in _leaves(changes)] if changes else []
-    if paths and not any(path.startswith(("stack.config", "provision")) for path in paths):
-        _require_effect(name, project_folders, None, changes, ())
+    if not changes:
+        return
+    stated = dict(_leaves(read_topology_file(find_topology(name, project_folders))))
+    for path, value in _leaves(changes):
+        is_input = path.startswith(("stack.config", "provision"))
+        if is_input and stated.get(path) not in (value, os.path.realpath(str(value))):
+            return
+    _require_effect(name, project_folders, None, changes, ())
 
 
 def _require_effect(

@@ -175,7 +175,9 @@ class FeatureFile(pytest.Module):
         """Return the error with ``message``, which may quote a step's secret and goes into the JUnit file."""
         from fenceline.core.masking import mask_command
 
-        return self.CollectError("\n".join(map(mask_command, message.splitlines())))
+        # The rows of a topology's errors quote no step, and "stack.token: ..." would be taken for a secret.
+        lines = (line if re.match(r"  \S", line) else mask_command(line) for line in message.splitlines())
+        return self.CollectError("\n".join(lines))
 
     def _getobj(self) -> types.ModuleType:
         from pytest_bdd import scenario

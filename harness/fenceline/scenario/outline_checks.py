@@ -12,7 +12,7 @@ from pytest_bdd.parser import Feature, ScenarioTemplate
 from fenceline.scenario.feature_reader import feature_text, sections_of
 
 #: In a regular expression, "(?P<name>" is a group.
-_PLACEHOLDER = re.compile(r"(?<!\?P)<(\w(?:[\w -]{0,60}\w)?)>")
+_PLACEHOLDER = re.compile(r"(?<!\?P)<( ?\w(?:[\w -]{0,60}\w)? ?)>")
 _OUTLINE_KEYWORDS = ("Scenario Outline", "Scenario Template")
 
 
@@ -50,14 +50,15 @@ def _unclosed_row(lines: list[str], start: int) -> int | None:
 
 
 def _unknown_placeholders(template: ScenarioTemplate, columns: Collection[str]) -> Iterator[str]:
-    """Yield the placeholders without a column. A doc string may have XML, so there they must resemble a column."""
-    for step in template.steps:
-        yield from (name for name in _PLACEHOLDER.findall(step.name) if name not in columns)
-    texts = [step.docstring or "" for step in template.steps]
-    all_text = "\n".join([template.name, *texts, *(step.name for step in template.steps)])
+    """Yield the placeholders without a column, but no XML element. In a doc string, they must resemble a column."""
+    step_text = "\n".join(step.name for step in template.steps)
+    doc_text = "\n".join(step.docstring or "" for step in template.steps)
+    all_text = "\n".join([template.name, step_text, doc_text])
     has_unused_column = any(f"<{column}>" not in all_text for column in columns)
-    for name in _PLACEHOLDER.findall("\n".join(texts)):
-        is_element = f"</{name}>" in all_text
-        is_suspect = has_unused_column or difflib.get_close_matches(name.lower(), [*map(str.lower, columns)], 1, 0.75)
-        if name not in columns and not is_element and is_suspect:
+    for name in _PLACEHOLDER.findall(f"{step_text}\n{doc_text}"):
+        if name in columns or f"</{name}>" in all_text:
+            continue
+        is_similar = difflib.get_close_matches(name.strip().lower(), [*map(str.lower, columns)], 1, 0.75)
+        is_in_step = f"<{name}>" in step_text and name == name.strip()  # "a < b > c" may be a command
+        if is_in_step or is_similar or has_unused_column:
             yield name

@@ -15,6 +15,7 @@ from fenceline.config.adopt import acceptance
 from fenceline.core.errors import FencelineError
 from fenceline.judge.verdict import judgement_to_json
 from fenceline.model.event import Event
+from fenceline.model.private_files import private_folder
 from fenceline.model.verdict import Verdict
 from fenceline.report.acceptance import Row, summary
 from fenceline.report.start_problems import start_problems
@@ -151,8 +152,10 @@ def test_only_failed_scenarios_are_repeated_and_only_the_copy_is_changed(project
     run_folder(base, "The active node hangs")
     monkeypatch.setattr(acceptance, "run_pytest", lambda folder, tests, *_: calls.append((folder, tests)))
     acceptance.retry_with_changes(project, base, [], TOOLS)
-    assert calls == [(base / "changed", ["features/acceptance.feature::test_the_active_node_loses_power"])]
-    assert "cli-ban" not in (base / "changed/adopted/cib.xml").read_text()
+    copy = private_folder(base) / "changed"
+    assert calls == [(copy, ["features/acceptance.feature::test_the_active_node_loses_power"])]
+    assert "cli-ban" not in (copy / "adopted/cib.xml").read_text()
+    assert not list(base.rglob("cib.xml"))
     assert "cli-ban" in (project / "adopted/cib.xml").read_text()
 
 
