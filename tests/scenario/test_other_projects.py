@@ -266,6 +266,17 @@ def test_a_step_that_resembles_our_first_does_not_load_fenceline(project, step):
     assert done.returncode == 0 and "1 passed" in done.stdout, done.stdout
 
 
+@pytest.mark.xfail(strict=True, reason="while nothing binds it, the step cannot be told from a mistyped one of ours")
+def test_a_step_that_resembles_our_first_is_left_alone_if_its_module_is_ignored(project):
+    step = 'the topology "count" is up and "spout" is running'
+    project.write(
+        theirs_dot_feature=THEIRS.replace("there are 5 cucumbers", step),
+        test_theirs_dot_py=THEIR_TESTS.replace('"there are 5 cucumbers"', repr(step)),
+        test_own_dot_py="def test_own(): pass\n",
+    )
+    assert project("--ignore=test_theirs.py").returncode == 0
+
+
 def test_another_project_gets_no_step_as_a_fixture(project):
     project.write(theirs_dot_feature=SHARED_STEP, test_theirs_dot_py=SHARED_STEP_TESTS)
     listed = project("--fixtures", "-v").stdout

@@ -68,8 +68,8 @@ def find_topology(name: str, project_folders: Sequence[Path] = ()) -> Path:
     for folder in project_folders:
         if path := named_files(folder, TopologyError).get(name):
             return path
-        if "/" in name and os.path.isfile(path := folder / f"{name}.yaml"):
-            return path
+        if "/" in name and os.path.isfile(in_subfolder := folder / f"{name}.yaml"):
+            return in_subfolder
     for path in _meant_instead(name, project_folders):
         raise TopologyError(
             f"{path} would be ignored: to use it as the topology {name!r}, rename it to "
