@@ -12,7 +12,7 @@ from fenceline.applications.seeding import seed_daemon
 from fenceline.guest.common_setup import create_seed_disk
 from fenceline.guest.seed import SeedDisk
 from fenceline.guest.ssh import make_key
-from fenceline.model.common_impacts import services_on
+from fenceline.impacts.common_impacts import services_on
 from fenceline.model.load import load_topology, parse_topology
 from fenceline.report.drawing.lanes import resource_lanes
 from tests.model.sample import raw

@@ -9,9 +9,9 @@ from fenceline.core.errors import FaultError
 from fenceline.faults import make_fault
 from fenceline.guest.common_setup import _log_patterns
 from fenceline.guest.seed import SeedDisk
+from fenceline.impacts.survivability import exemption_reason
 from fenceline.model.impact import Impact
 from fenceline.model.load import load_topology, merged, parse_topology
-from fenceline.model.survivability import exemption_reason
 from fenceline.observe.targets import all_targets
 from fenceline.stacks.capabilities import capabilities_of
 from fenceline.stacks.pacemaker.cib import cib_xml

@@ -24,6 +24,7 @@ from pydantic import BaseModel
 from fenceline.core.clock import SECOND
 from fenceline.core.errors import FencelineError
 from fenceline.faults import make_fault
+from fenceline.impacts.common_impacts import services_slowed
 from fenceline.judge import INVARIANTS, History, check, judge
 from fenceline.judge.exemptions.downtime import counted_downtime
 from fenceline.judge.exemptions.registry import EXEMPTIONS
@@ -31,7 +32,6 @@ from fenceline.judge.expectations.decision import decide, outcomes
 from fenceline.judge.timeline.incidents import incidents
 from fenceline.judge.timeline.intervals import FOREVER, Span, to_ns
 from fenceline.judge.timeline.resources import all_resource_keys
-from fenceline.model.common_impacts import services_slowed
 from fenceline.model.event import Event, PoweredOff, View
 from fenceline.model.impact import Impact
 from fenceline.model.topology import Topology

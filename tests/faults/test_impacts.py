@@ -11,11 +11,11 @@ import pytest
 
 from fenceline.faults import FAULTS
 from fenceline.faults.samples import RoleMap, fault_from_sample, samples
+from fenceline.impacts.survivability import exemption_reason
 from fenceline.judge import History, check
 from fenceline.judge.timeline.resources import serves_clients
 from fenceline.model.event import Event
 from fenceline.model.impact import Impact
-from fenceline.model.survivability import exemption_reason
 from fenceline.model.verdict import Verdict
 from tools.reference.impacts import page, shipped_faults, shipped_topologies, table_lines
 

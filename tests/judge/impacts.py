@@ -7,7 +7,7 @@ from collections.abc import Mapping, Sequence
 from typing import Any
 
 from fenceline.faults import FAULTS
-from fenceline.model.common_impacts import machine_lost
+from fenceline.impacts.common_impacts import machine_lost
 from fenceline.model.impact import Impact
 from fenceline.model.topology import Topology
 

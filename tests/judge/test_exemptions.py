@@ -10,8 +10,8 @@ from pathlib import Path
 import pytest
 
 from fenceline.diagnosis.result_text import lead_text
+from fenceline.impacts.common_impacts import action_slowed, services_slowed
 from fenceline.judge import INVARIANTS, History, check, invariants, judge, judgement_to_json
-from fenceline.model.common_impacts import action_slowed, services_slowed
 from fenceline.model.impact import Impact
 from fenceline.model.verdict import Judgement, Verdict
 from fenceline.report.pages import results_html

@@ -95,7 +95,7 @@ from fenceline.faults import make_fault
 from fenceline.faults.compatibility import incompatibility
 from fenceline.model.load import TopologyError, find_topology, parse_topology
 from fenceline.model.topology_errors import topology_schema
-from fenceline.model.common_impacts import member_timeout_s
+from fenceline.impacts.common_impacts import member_timeout_s
 from fenceline.stacks.base import make_stack
 from fenceline.stacks.capabilities import capabilities_of
 raw = yaml.safe_load(find_topology("web-iscsi").read_text()) | {"stack": {"kind": "coffee", "cup": "3s"}}
@@ -235,7 +235,7 @@ def test_kinds_of_storage_have_distinct_fields_and_orders():
 STORAGE_PLUGIN = '''
 from pydantic import Field
 from fenceline.model.impact import Impact
-from fenceline.model.common_impacts import services_of, storage_lost
+from fenceline.impacts.common_impacts import services_of, storage_lost
 from fenceline.model.storage import STORAGE, Disk, Mount, StorageKind, host_problems
 from fenceline.model.strict import Name, Strict
 
@@ -274,7 +274,7 @@ STORAGE.register(TapeKind.name, TapeKind())
 '''
 STORAGE_CHECK = """
 import json, yaml
-from fenceline.model import common_impacts, packet_impacts
+from fenceline.impacts import common_impacts, packet_impacts
 from fenceline.model.load import TopologyError, find_topology, parse_topology
 from fenceline.model.topology_errors import topology_schema
 from fenceline.model.storage import storage_kinds_in

@@ -15,10 +15,10 @@ from typing import Any
 
 from fenceline.faults import FAULTS
 from fenceline.faults.samples import RoleMap, fault_from_sample, samples
-from fenceline.model import common_impacts
+from fenceline.impacts import common_impacts
+from fenceline.impacts.survivability import affects_service, exemption_reason, legitimate_victims
 from fenceline.model.impact import Impact
 from fenceline.model.load import TOPOLOGY_DIR, load_topology
-from fenceline.model.survivability import affects_service, exemption_reason, legitimate_victims
 from fenceline.model.topology import Topology
 
 _INTRODUCTION = """\

@@ -5,12 +5,12 @@ why an invariant may not be required. ``verdict`` combines the results. Everythi
 ``load_run`` and ``judge_folder``, which read a run folder.
 """
 
+from fenceline.impacts.survivability import is_survivable
 from fenceline.judge.declarations import check
 from fenceline.judge.registry import INVARIANTS, all_invariants
 from fenceline.judge.timeline.history import History
 from fenceline.judge.timeline.incidents import all_incidents
 from fenceline.judge.verdict import judge, judge_folder, judgement_to_json, load_run
-from fenceline.model.survivability import is_survivable
 
 __all__ = [
     "INVARIANTS",

@@ -13,6 +13,13 @@ from itertools import pairwise, product
 from operator import or_
 
 from fenceline.core.clock import SECOND
+from fenceline.impacts.survivability import (
+    affects_service,
+    exemption_reason,
+    has_quorum,
+    partition_victims,
+    unfenceable_nodes,
+)
 from fenceline.judge.check_results import TimeLimit
 from fenceline.judge.exemptions.downtime import CountedDowntime, budget_s, counted_downtime
 from fenceline.judge.invariants.arp_announcements import pending_announcements
@@ -53,13 +60,6 @@ from fenceline.model.event import (
 )
 from fenceline.model.fencing import SBD
 from fenceline.model.impact import Impact
-from fenceline.model.survivability import (
-    affects_service,
-    exemption_reason,
-    has_quorum,
-    partition_victims,
-    unfenceable_nodes,
-)
 from fenceline.model.topology import Topology
 from fenceline.model.verdict import Incident
 

@@ -10,7 +10,7 @@ import itertools
 import threading
 
 from fenceline.cluster.cluster import Cluster
-from fenceline.model.common_impacts import machine_lost
+from fenceline.impacts.common_impacts import machine_lost
 from fenceline.model.event import (
     AgentStart,
     Event,

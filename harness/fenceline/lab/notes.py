@@ -11,7 +11,7 @@ import threading
 
 from fenceline.cluster.cluster import Cluster
 from fenceline.core.errors import ClusterError
-from fenceline.model.common_impacts import changed_by_hand
+from fenceline.impacts.common_impacts import changed_by_hand
 from fenceline.model.event import FaultBegin, FaultConfirmed, FaultHealed, FaultInjected
 from fenceline.observe.log import EventLog
 

@@ -18,9 +18,9 @@ from fenceline.chaos.random_stream import RandomStream
 from fenceline.chaos.schedule import ACTIVE_NODE_NOW, Action, check_schedule, dump_schedule, parse_schedule, topology_of
 from fenceline.core.errors import FaultError
 from fenceline.faults import make_fault
+from fenceline.impacts.survivability import exemption_reason
 from fenceline.model.impact import Impact
 from fenceline.model.load import known_topologies, load_topology, load_with_overrides
-from fenceline.model.survivability import exemption_reason
 from fenceline.model.topology_fields import Limit
 from fenceline.scenario.anchors import anchor_predicate
 

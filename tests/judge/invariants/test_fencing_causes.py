@@ -4,15 +4,15 @@ from __future__ import annotations
 
 import pytest
 
+from fenceline.impacts.common_impacts import fence_device_delayed, sbd_disks_lost
+from fenceline.impacts.survivability import unfenceable_nodes
 from fenceline.judge import History
 from fenceline.judge.timeline.causes import Causes, reaction_time_s
 from fenceline.judge.timeline.history import History
 from fenceline.judge.timeline.impairment import impact_at
-from fenceline.model.common_impacts import fence_device_delayed, sbd_disks_lost
 from fenceline.model.fencing import Fencing, Sbd
 from fenceline.model.impact import Impact
 from fenceline.model.load import load_topology
-from fenceline.model.survivability import unfenceable_nodes
 from fenceline.model.verdict import Verdict
 from tests.judge.invariants.cluster_fs_freeze_helpers import lost
 from tests.judge.invariants.fencing_causes_helpers import fence_and_rejoin, lost_links

@@ -8,13 +8,13 @@ from typing import Any
 import pytest
 
 from fenceline.faults.network.replication import ReplicationLag
+from fenceline.impacts.survivability import affects_service
 from fenceline.judge import History
 from fenceline.judge.timeline.causes import causes_of
 from fenceline.judge.timeline.intervals import Ended
 from fenceline.judge.timeline.ownership import interruptions
 from fenceline.model.impact import Impact
 from fenceline.model.load import load_topology, parse_topology
-from fenceline.model.survivability import affects_service
 from fenceline.model.verdict import Verdict
 from tests.judge.invariants.interruption_causes_helpers import (
     directors,

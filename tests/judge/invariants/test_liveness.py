@@ -5,6 +5,7 @@ from __future__ import annotations
 import pytest
 
 from fenceline.faults import make_fault
+from fenceline.impacts.survivability import exemption_reason, legitimate_victims
 from fenceline.judge import History, is_survivable
 from fenceline.judge.pending import pending_items
 from fenceline.judge.timeline.impairment import impact_at
@@ -13,7 +14,6 @@ from fenceline.judge.verdict import judge
 from fenceline.model.event import Event
 from fenceline.model.impact import Impact
 from fenceline.model.load import load_topology, parse_topology
-from fenceline.model.survivability import exemption_reason, legitimate_victims
 from fenceline.model.verdict import Verdict
 from tests.corpus import runs
 from tests.judge.invariants.liveness_helpers import base, cut, outage

@@ -4,9 +4,9 @@ from __future__ import annotations
 
 import pytest
 
+from fenceline.impacts.survivability import exemption_reason
 from fenceline.model.impact import Impact
 from fenceline.model.load import load_topology, parse_topology
-from fenceline.model.survivability import exemption_reason
 from fenceline.model.verdict import Verdict
 from tests.judge.invariants.placement_helpers import Two, apart, log, web_up
 from tests.judge.logs import A, B, C, Log, pass_if_not_applicable, topology

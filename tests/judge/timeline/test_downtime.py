@@ -4,10 +4,10 @@ from __future__ import annotations
 
 import pytest
 
+from fenceline.impacts.common_impacts import services_slowed
 from fenceline.judge.timeline.downtime import downtime
 from fenceline.judge.timeline.history import History
 from fenceline.judge.timeline.incidents import incidents
-from fenceline.model.common_impacts import services_slowed
 from fenceline.model.impact import Impact
 from fenceline.model.verdict import Verdict
 from tests.judge.logs import SAN, A, B, Log, topology

@@ -5,6 +5,7 @@ from __future__ import annotations
 import pytest
 
 from fenceline.faults import make_fault
+from fenceline.impacts.survivability import legitimate_victims
 from fenceline.judge import History
 from fenceline.judge.pending import pending_items
 from fenceline.judge.timeline.fault_records import fault_records
@@ -12,7 +13,6 @@ from fenceline.judge.timeline.impairment import impact_at
 from fenceline.judge.timeline.intervals import FOREVER
 from fenceline.model.impact import Impact
 from fenceline.model.load import load_topology, parse_topology
-from fenceline.model.survivability import legitimate_victims
 from fenceline.model.verdict import Verdict
 from tests.judge.episode_builder import Episode
 from tests.judge.logs import Log, ns, pass_if_not_applicable

@@ -4,10 +4,10 @@ from __future__ import annotations
 
 import pytest
 
-from fenceline.model import common_impacts
+from fenceline.impacts import common_impacts
+from fenceline.impacts.survivability import has_quorum, unfenceable_nodes
 from fenceline.model.impact import Impact
 from fenceline.model.load import load_topology, parse_topology
-from fenceline.model.survivability import has_quorum, unfenceable_nodes
 from fenceline.stacks.pacemaker.cib import cib_xml
 from fenceline.stacks.pacemaker.corosync import corosync_conf
 from tests.model.sample import raw

@@ -11,9 +11,9 @@ from collections import Counter
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
 
-from fenceline.model import common_impacts
+from fenceline.impacts import common_impacts
+from fenceline.impacts.survivability import exemption_reason, legitimate_victims, partition_victims, poorly_connected
 from fenceline.model.impact import Impact
-from fenceline.model.survivability import exemption_reason, legitimate_victims, partition_victims, poorly_connected
 from fenceline.model.topology import Topology
 
 #: How long a lost node may need to boot and rejoin, in addition to the topology's ``boot_time``.

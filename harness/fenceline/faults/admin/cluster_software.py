@@ -18,7 +18,7 @@ from fenceline.faults.claims import Claim, UnitOf, guest_claim, software_units
 from fenceline.faults.node import lost_power_since
 from fenceline.faults.parameters import COMPONENT, Choice, Count, Nodes, Seconds
 from fenceline.faults.step_text import StepText, all_members, single_node
-from fenceline.model import common_impacts
+from fenceline.impacts import common_impacts
 from fenceline.model.impact import Impact
 from fenceline.stacks.attached import AttachedStack
 

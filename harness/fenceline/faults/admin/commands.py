@@ -16,7 +16,7 @@ from fenceline.faults.base import OnCluster, OnNode, fault, wait_for_reaction
 from fenceline.faults.claims import Claim, OneShot, software_units
 from fenceline.faults.parameters import SERVICE, NameList, Node, Service, Text
 from fenceline.faults.step_text import StepContext, StepText
-from fenceline.model import common_impacts
+from fenceline.impacts import common_impacts
 from fenceline.model.event import FaultBegin, HealthCheck
 from fenceline.model.impact import Impact
 from fenceline.stacks.attached import Change

@@ -14,7 +14,7 @@ from fenceline.faults.machine.restart import Shutdown
 from fenceline.faults.node import wait_for_boot
 from fenceline.faults.parameters import Text
 from fenceline.faults.step_text import StepText
-from fenceline.model import common_impacts
+from fenceline.impacts import common_impacts
 from fenceline.model.impact import Impact
 
 if TYPE_CHECKING:

@@ -18,7 +18,7 @@ from fenceline.faults.parameters import Node, Seconds
 from fenceline.faults.step_text import StepText
 from fenceline.fencing.bmc import BmcMode
 from fenceline.fencing.client import IpmiResult, query_bmc
-from fenceline.model import common_impacts
+from fenceline.impacts import common_impacts
 from fenceline.model.event import DeviceReply, Lamp
 from fenceline.model.fencing import IPMI
 from fenceline.model.impact import Impact

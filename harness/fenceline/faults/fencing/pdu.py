@@ -13,7 +13,7 @@ from fenceline.faults.claims import Claim
 from fenceline.faults.parameters import Unit
 from fenceline.faults.step_text import StepText
 from fenceline.fencing import pdu, snmp
-from fenceline.model import common_impacts
+from fenceline.impacts import common_impacts
 from fenceline.model.addressing import harness_address, pdu_address
 from fenceline.model.impact import Impact
 

@@ -12,8 +12,8 @@ from fenceline.faults.base import fault, is_event, wait_for_event
 from fenceline.faults.claims import PowerOf
 from fenceline.faults.node import SILENCE_S, SWITCHED_ON, MachineFault, confirm_silent, wait_for_tick
 from fenceline.faults.step_text import StepText
+from fenceline.impacts import common_impacts
 from fenceline.machines.protocol import Power
-from fenceline.model import common_impacts
 from fenceline.model.event import PoweredOff
 from fenceline.model.fencing import SBD
 from fenceline.model.impact import Impact

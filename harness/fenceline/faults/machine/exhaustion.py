@@ -14,7 +14,7 @@ from fenceline.faults.claims import Claim, guest_claim
 from fenceline.faults.node import GuestFault, wait_for_tick
 from fenceline.faults.parameters import Choice, Count, Percent, Seconds
 from fenceline.faults.step_text import StepText
-from fenceline.model import common_impacts
+from fenceline.impacts import common_impacts
 from fenceline.model.impact import Impact
 from fenceline.storage.local_disks import local_disks
 

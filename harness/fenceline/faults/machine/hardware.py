@@ -13,7 +13,7 @@ from fenceline.faults.machine.crash import PowerOff
 from fenceline.faults.node import MachineFault
 from fenceline.faults.parameters import Number, Percent
 from fenceline.faults.step_text import StepText
-from fenceline.model import common_impacts
+from fenceline.impacts import common_impacts
 from fenceline.model.event import TornWrite
 
 if TYPE_CHECKING:

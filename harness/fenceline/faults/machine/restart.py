@@ -18,8 +18,8 @@ from fenceline.faults.machine.crash import PowerOff
 from fenceline.faults.node import SWITCHED_ON, confirm_silent, wait_for_boot, wait_for_tick
 from fenceline.faults.parameters import Nodes, Seconds
 from fenceline.faults.step_text import StepText, all_members
+from fenceline.impacts import common_impacts
 from fenceline.machines.protocol import Power
-from fenceline.model import common_impacts
 from fenceline.model.event import DeviceReply, Event, PoweredOff, is_fencing
 from fenceline.model.impact import Impact
 

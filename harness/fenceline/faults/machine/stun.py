@@ -13,8 +13,8 @@ from fenceline.faults.claims import Claim, PowerOf, power_claim
 from fenceline.faults.node import MachineFault
 from fenceline.faults.parameters import Seconds
 from fenceline.faults.step_text import StepText
+from fenceline.impacts import common_impacts
 from fenceline.machines.protocol import Power
-from fenceline.model import common_impacts
 from fenceline.model.impact import Impact
 
 if TYPE_CHECKING:

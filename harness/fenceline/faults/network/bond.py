@@ -11,7 +11,7 @@ from fenceline.faults.claims import Claim
 from fenceline.faults.parameters import Choice, Network
 from fenceline.faults.step_text import StepText
 from fenceline.guest.bond import FAULTS_FOLDER, LEGS, SWITCH_IP, interface_name
-from fenceline.model import common_impacts
+from fenceline.impacts import common_impacts
 from fenceline.model.addressing import device
 from fenceline.model.impact import Impact
 

@@ -14,7 +14,7 @@ from fenceline.faults.claims import CableOf, Claim
 from fenceline.faults.network.bridge_rule import DropsPackets
 from fenceline.faults.parameters import Networks, Nodes, Seconds
 from fenceline.faults.step_text import StepContext, StepText, all_members
-from fenceline.model import common_impacts
+from fenceline.impacts import common_impacts
 from fenceline.model.event import LinkDown
 from fenceline.model.impact import Impact
 

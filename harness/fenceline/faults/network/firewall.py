@@ -11,7 +11,7 @@ from fenceline.faults.claims import Claim, guest_claim
 from fenceline.faults.network.bridge_rule import DropsPackets, table_of
 from fenceline.faults.parameters import Choice, Networks, Nodes, Service
 from fenceline.faults.step_text import StepText
-from fenceline.model import common_impacts
+from fenceline.impacts import common_impacts
 from fenceline.model.impact import Impact
 
 if TYPE_CHECKING:

@@ -19,8 +19,8 @@ from fenceline.faults.network.traffic import NodeTraffic
 from fenceline.faults.parameters import Choice, Number, Percent, Seconds
 from fenceline.faults.step_text import StepText
 from fenceline.guest.ping import Ping, parse_ping, ping_command
+from fenceline.impacts import packet_impacts
 from fenceline.machines.network.packets import Shaping
-from fenceline.model import packet_impacts
 from fenceline.model.addressing import address
 from fenceline.model.impact import Impact
 

@@ -15,7 +15,7 @@ from fenceline.faults.network import shapes
 from fenceline.faults.network.bridge_rule import DropsPackets, table_of
 from fenceline.faults.parameters import NODE, Groups, Networks, Node, Percent
 from fenceline.faults.step_text import StepContext, StepText
-from fenceline.model import common_impacts, packet_impacts
+from fenceline.impacts import common_impacts, packet_impacts
 from fenceline.model.impact import Impact
 
 if TYPE_CHECKING:

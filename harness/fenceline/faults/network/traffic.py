@@ -14,8 +14,8 @@ from fenceline.faults.claims import Claim
 from fenceline.faults.network.bridge_rule import DropsPackets
 from fenceline.faults.parameters import Choice, Count, Network, Number, Percent
 from fenceline.faults.step_text import StepText
+from fenceline.impacts import common_impacts, packet_impacts
 from fenceline.machines.network.packets import Packets, Shaping
-from fenceline.model import common_impacts, packet_impacts
 from fenceline.model.impact import Impact
 
 if TYPE_CHECKING:

@@ -18,10 +18,10 @@ from fenceline.faults.network.bridge_rule import BridgeRule
 from fenceline.faults.node import recheck_script
 from fenceline.faults.parameters import Service
 from fenceline.faults.step_text import StepText, serving_node
+from fenceline.impacts.common_impacts import services_slowed
 from fenceline.machines.network.measurement import Watch
 from fenceline.machines.network.packets import Drop, Packets
 from fenceline.model.addressing import device, vip_with_prefix
-from fenceline.model.common_impacts import services_slowed
 from fenceline.model.event import Address, ArpSeen, is_event
 from fenceline.model.impact import Impact
 from fenceline.stacks.attached import AttachedStack

@@ -15,7 +15,7 @@ from fenceline.faults.claims import Claim, UnitOf, guest_claim, software_units
 from fenceline.faults.node import GuestFault, lost_power_since, wait_until_reachable, with_cleanup
 from fenceline.faults.parameters import Daemon, Service
 from fenceline.faults.step_text import StepText, serving_node
-from fenceline.model import common_impacts
+from fenceline.impacts import common_impacts
 from fenceline.model.impact import Impact
 from fenceline.stacks.attached import AttachedStack
 

@@ -14,7 +14,7 @@ from fenceline.faults.parameters import Choice, Daemon, Number, Seconds, Service
 from fenceline.faults.process.hang import daemon_process, process_ages, service_daemon, signal_service, units_of_daemon
 from fenceline.faults.provisioned.loads import BusyCpu
 from fenceline.faults.step_text import StepText, serving_node
-from fenceline.model import common_impacts
+from fenceline.impacts import common_impacts
 from fenceline.model.event import Listen
 from fenceline.model.impact import Impact
 from fenceline.stacks.attached import AttachedStack

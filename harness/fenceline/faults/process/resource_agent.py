@@ -14,7 +14,7 @@ from fenceline.faults.claims import Claim, guest_claim
 from fenceline.faults.node import GuestFault
 from fenceline.faults.parameters import Choice, Seconds, Service
 from fenceline.faults.step_text import StepText
-from fenceline.model.common_impacts import action_slowed
+from fenceline.impacts.common_impacts import action_slowed
 from fenceline.model.impact import Impact
 from fenceline.stacks.capabilities import agent_file
 

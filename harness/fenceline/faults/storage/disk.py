@@ -14,7 +14,7 @@ from fenceline.faults.base import OnCluster, fault
 from fenceline.faults.claims import Claim
 from fenceline.faults.parameters import Choice, Count, Lun, Seconds
 from fenceline.faults.step_text import StepText
-from fenceline.model import common_impacts
+from fenceline.impacts import common_impacts
 from fenceline.model.impact import Impact
 from fenceline.storage.device_mapper import DMSETUP, device, find_disk, mapping, swap_table_command
 

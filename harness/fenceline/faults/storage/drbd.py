@@ -18,7 +18,7 @@ from fenceline.faults.network.bridge_rule import DropsPackets
 from fenceline.faults.node import lost_power_since
 from fenceline.faults.parameters import DrbdResource
 from fenceline.faults.step_text import StepText
-from fenceline.model import common_impacts
+from fenceline.impacts import common_impacts
 from fenceline.model.event import DrbdConnection, DrbdDisk, DrbdRole, Event, is_split_brain
 from fenceline.model.impact import Impact
 from fenceline.storage.drbd import resources as drbd

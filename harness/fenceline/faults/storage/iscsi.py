@@ -11,7 +11,7 @@ from fenceline.faults.boot import is_up_after_boot
 from fenceline.faults.claims import Claim, OneShot
 from fenceline.faults.node import GuestFault, lost_power_since
 from fenceline.faults.step_text import StepText
-from fenceline.model import common_impacts
+from fenceline.impacts import common_impacts
 from fenceline.model.event import PoweredOff
 from fenceline.model.impact import Impact
 from fenceline.model.storage import STORAGE

@@ -15,8 +15,8 @@ from fenceline.faults.network.bridge_rule import BridgeRule
 from fenceline.faults.parameters import Seconds
 from fenceline.faults.process.hang import process_ages
 from fenceline.faults.step_text import StepText
+from fenceline.impacts import common_impacts
 from fenceline.machines.network.packets import Drop, Packets
-from fenceline.model import common_impacts
 from fenceline.model.addressing import management_address
 from fenceline.model.impact import Impact
 from fenceline.storage.nfs import server as nfs

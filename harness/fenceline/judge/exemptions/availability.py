@@ -7,6 +7,13 @@ from dataclasses import replace
 from itertools import takewhile
 
 from fenceline.core.clock import SECOND
+from fenceline.impacts.survivability import (
+    Lack,
+    affects_service,
+    find_obstacle,
+    legitimate_victims,
+    spans_nodes,
+)
 from fenceline.judge.exemptions.registry import Exemption, exempt_times
 from fenceline.judge.timeline.history import History, first, first_ns, once_per_run
 from fenceline.judge.timeline.intervals import FOREVER, IntervalSet, Span, to_ns
@@ -19,13 +26,6 @@ from fenceline.judge.timeline.phases import detection_ns
 from fenceline.judge.timeline.resource_actions import resource_actions, resource_names
 from fenceline.judge.timeline.resources import resource_keys
 from fenceline.model.event import ConsideredFenced, PoweredOff, Unclean
-from fenceline.model.survivability import (
-    Lack,
-    affects_service,
-    find_obstacle,
-    legitimate_victims,
-    spans_nodes,
-)
 from fenceline.model.verdict import ExemptionUse, Outage
 
 NO_QUORUM = Exemption(

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Iterator
 
+from fenceline.impacts.survivability import unfenceable_nodes
 from fenceline.judge.exemptions.availability import CANNOT_FENCE, UNMANAGED
 from fenceline.judge.exemptions.registry import Exemption, exempt_times
 from fenceline.judge.timeline.causes import causes_of
@@ -17,7 +18,6 @@ from fenceline.judge.timeline.intervals import IntervalSet, Span
 from fenceline.judge.timeline.membership import Loss, cluster_fs_losses, stopped_since_ns, unknown_span
 from fenceline.judge.timeline.resources import all_resource_keys
 from fenceline.judge.timeline.views import was_member
-from fenceline.model.survivability import unfenceable_nodes
 from fenceline.model.verdict import ExemptionUse
 
 FROZEN_FILE_SYSTEM = Exemption(

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterator
 
+from fenceline.impacts.survivability import apart_services, coupled_services, has_quorum, required_services
 from fenceline.judge.exemptions.availability import NO_QUORUM, cannot_run
 from fenceline.judge.exemptions.fencing import LOSSY_LINKS, frozen_file_system
 from fenceline.judge.exemptions.registry import Exemption
@@ -21,7 +22,6 @@ from fenceline.judge.timeline.ownership import (
     stop_begun_ns,
 )
 from fenceline.model.event import FaultHealed, Recovery, Resumed, View
-from fenceline.model.survivability import apart_services, coupled_services, has_quorum, required_services
 from fenceline.model.verdict import ExemptionUse
 
 MACHINE_STOPPED = Exemption(

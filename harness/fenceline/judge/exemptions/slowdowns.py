@@ -11,6 +11,7 @@ from dataclasses import dataclass
 from itertools import product
 
 from fenceline.core.clock import SECOND
+from fenceline.impacts.survivability import affects_service, required_services, spans_nodes
 from fenceline.judge.exemptions.registry import Exemption
 from fenceline.judge.timeline.causes import Cause, causes_of
 from fenceline.judge.timeline.downtime import RECOVERED_AFTER_NS, UNSTEADY_SHARE, gap_downtime
@@ -22,7 +23,6 @@ from fenceline.judge.timeline.ownership import ownership_intervals
 from fenceline.judge.timeline.phases import detection_ns
 from fenceline.judge.timeline.requests import DIRECT, LONG_GAP_NS, SLOW_NS, WRITES, counted_requests, is_lost
 from fenceline.model.event import DiskWrite
-from fenceline.model.survivability import affects_service, required_services, spans_nodes
 from fenceline.model.verdict import ExemptionUse, Outage
 
 SLOWED_OPERATION = Exemption(

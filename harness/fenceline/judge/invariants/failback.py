@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 from dataclasses import dataclass
 
+from fenceline.impacts.survivability import is_independent, spans_nodes
 from fenceline.judge.check_results import Tally, TimeLimit
 from fenceline.judge.exemptions.scenario import manual_changes, recovered_ns
 from fenceline.judge.registry import invariant
@@ -15,7 +16,6 @@ from fenceline.judge.timeline.ownership import interruptions, owner_at
 from fenceline.model.cluster_status import status_problems, unmanaged_problems
 from fenceline.model.event import FaultBegin, Status
 from fenceline.model.impact import Impact
-from fenceline.model.survivability import is_independent, spans_nodes
 from fenceline.model.topology import Topology
 from fenceline.model.verdict import CheckResult, Harm
 

@@ -7,6 +7,7 @@ from dataclasses import replace
 from itertools import pairwise
 
 from fenceline.core.clock import SECOND
+from fenceline.impacts.survivability import connected_partitions
 from fenceline.judge.check_results import Tally
 from fenceline.judge.exemptions.fencing import LOSSY_LINKS
 from fenceline.judge.registry import invariant
@@ -28,7 +29,6 @@ from fenceline.model.event import (
     View,
 )
 from fenceline.model.impact import Impact
-from fenceline.model.survivability import connected_partitions
 from fenceline.model.verdict import CheckResult, ExemptionUse, Harm, Verdict
 
 #: The number of rounds (token loss plus consensus) that one cause may trigger: the others see a node leave, that node

@@ -5,6 +5,7 @@ from __future__ import annotations
 from itertools import product
 
 from fenceline.core.clock import SECOND
+from fenceline.impacts.survivability import is_independent
 from fenceline.judge.check_results import Tally
 from fenceline.judge.exemptions.placement import failed_there, placement_overridden
 from fenceline.judge.exemptions.scenario import manual_changes
@@ -16,7 +17,6 @@ from fenceline.judge.timeline.node_states import BASELINE_NS
 from fenceline.judge.timeline.ownership import Interruption, interruptions, resource_intervals
 from fenceline.judge.timeline.resources import describe_start, resource_keys
 from fenceline.model.event import View
-from fenceline.model.survivability import is_independent
 from fenceline.model.topology import Topology
 from fenceline.model.verdict import CheckResult, Verdict
 

@@ -6,6 +6,7 @@ from collections.abc import Iterator
 from dataclasses import replace
 from itertools import product
 
+from fenceline.impacts.common_impacts import services_on
 from fenceline.judge.check_results import Tally
 from fenceline.judge.exemptions.availability import UNMANAGED
 from fenceline.judge.registry import invariant
@@ -22,7 +23,6 @@ from fenceline.judge.timeline.resources import (
     resource_keys,
     service_of,
 )
-from fenceline.model.common_impacts import services_on
 from fenceline.model.verdict import CheckResult, ExemptionUse, Harm, Verdict
 
 #: The time that keepalived needs to notice that a database has stopped: two checks, and one in progress.

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from fenceline.core.clock import SECOND
+from fenceline.impacts.survivability import affects_service
 from fenceline.judge.check_results import Tally
 from fenceline.judge.registry import invariant
 from fenceline.judge.timeline.causes import COMMAND
@@ -13,7 +14,6 @@ from fenceline.judge.timeline.history import History, times_of
 from fenceline.judge.timeline.intervals import FOREVER, IntervalSet, Span, overlaps, to_ns
 from fenceline.judge.timeline.resources import LEADER, service_of
 from fenceline.model.event import Leader
-from fenceline.model.survivability import affects_service
 from fenceline.model.verdict import CheckResult, Harm, Verdict
 
 #: The time within which an agent reports the result of the command.

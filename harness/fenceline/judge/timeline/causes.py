@@ -14,6 +14,7 @@ from functools import cached_property, reduce
 from itertools import pairwise
 from operator import or_
 
+from fenceline.impacts.survivability import connected_partitions, has_quorum, poorly_connected, possible_survivors
 from fenceline.judge.timeline.fault_records import FaultRecord, fault_records, faults_during
 from fenceline.judge.timeline.fencings import fencing_events
 from fenceline.judge.timeline.history import History, once_per_run
@@ -27,7 +28,6 @@ from fenceline.judge.timeline.views import (
 )
 from fenceline.model.event import LinkChange, Paused, Unclean, View
 from fenceline.model.impact import Impact
-from fenceline.model.survivability import connected_partitions, has_quorum, poorly_connected, possible_survivors
 from fenceline.model.topology import Topology
 
 #: The time that a cluster on busy guests needs to decide after detecting a fault: an election, and resource probes.

@@ -2,12 +2,12 @@
 
 from __future__ import annotations
 
+from fenceline.impacts.survivability import find_obstacle
 from fenceline.judge.timeline.history import History
 from fenceline.judge.timeline.impairment import impairments
 from fenceline.judge.timeline.intervals import Span
 from fenceline.judge.timeline.observed_impact import situations
 from fenceline.judge.timeline.ownership import Interruption
-from fenceline.model.survivability import find_obstacle
 
 
 def eligible_nodes(history: History, interruption: Interruption, span: Span) -> list[str]:

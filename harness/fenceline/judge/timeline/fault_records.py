@@ -8,12 +8,12 @@ from __future__ import annotations
 from dataclasses import dataclass, replace
 
 from fenceline.core.clock import SECOND
+from fenceline.impacts.common_impacts import paths_lost, sbd_disks_lost
 from fenceline.judge.timeline.fencings import cut_requests, fencing_events
 from fenceline.judge.timeline.history import History, once_per_run
 from fenceline.judge.timeline.intervals import FOREVER, Span, to_ns
 from fenceline.judge.timeline.remote_nodes import stayed_connected
 from fenceline.judge.timeline.views import returned_ns, was_loss_detected
-from fenceline.model.common_impacts import paths_lost, sbd_disks_lost
 from fenceline.model.event import FaultBegin, FaultStage, FaultUnconfirmed, Paused, PoweredOff
 from fenceline.model.impact import Impact
 

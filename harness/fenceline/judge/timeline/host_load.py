@@ -11,12 +11,12 @@ from dataclasses import dataclass, replace
 from itertools import chain, pairwise
 
 from fenceline.core.clock import SECOND
+from fenceline.impacts.common_impacts import MONITOR_TIMEOUT_S
 from fenceline.judge.timeline.history import History, once_per_run
 from fenceline.judge.timeline.intervals import IntervalSet, Span, to_ns
 from fenceline.judge.timeline.membership import member_losses
 from fenceline.judge.timeline.requests import SLOW_NS
 from fenceline.judge.timeline.resources import resource_keys
-from fenceline.model.common_impacts import MONITOR_TIMEOUT_S
 from fenceline.model.event import (
     AgentStart,
     Burst,

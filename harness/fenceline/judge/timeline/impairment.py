@@ -7,13 +7,14 @@ from collections.abc import Callable, Collection, Iterator
 from dataclasses import dataclass, field, replace
 from itertools import takewhile
 
+from fenceline.impacts.common_impacts import MEMBER_TIMEOUT_FRACTION, machine_lost, sbd_disks_lost
+from fenceline.impacts.survivability import legitimate_victims, partition_victims
 from fenceline.judge.timeline.fault_records import FaultRecord, fault_records
 from fenceline.judge.timeline.fencings import fencing_within_s
 from fenceline.judge.timeline.history import History, once_per_run
 from fenceline.judge.timeline.intervals import FOREVER, IntervalSet, Span, to_ns
 from fenceline.judge.timeline.replica_states import ReplicaStates
 from fenceline.judge.timeline.views import with_observed_departures
-from fenceline.model.common_impacts import MEMBER_TIMEOUT_FRACTION, machine_lost, sbd_disks_lost
 from fenceline.model.event import (
     AgentStart,
     DeviceReply,
@@ -33,7 +34,6 @@ from fenceline.model.event import (
     is_fencing,
 )
 from fenceline.model.impact import Impact
-from fenceline.model.survivability import legitimate_victims, partition_victims
 from fenceline.model.topology import Topology
 
 _KINDS = ("fault.begin", "fault.healed", "quorum", "agent.start", "drbd.disk", "scsi.key", "bmc.done")

@@ -7,6 +7,7 @@ from collections import defaultdict
 from dataclasses import replace
 from itertools import combinations, groupby
 
+from fenceline.impacts.survivability import coupled_services
 from fenceline.judge.timeline.causes import COMMAND
 from fenceline.judge.timeline.downtime import downtime
 from fenceline.judge.timeline.fault_records import FaultRecord, fault_records
@@ -18,7 +19,6 @@ from fenceline.judge.timeline.ownership import ownership_intervals
 from fenceline.judge.timeline.phases import DEGRADED
 from fenceline.judge.timeline.requests import DIRECT, WRITES, requests_of
 from fenceline.model.impact import Impact
-from fenceline.model.survivability import coupled_services
 from fenceline.model.verdict import Incident, Outage, Phase
 
 

@@ -6,15 +6,15 @@ from collections.abc import Iterator
 from dataclasses import replace
 from itertools import pairwise
 
+from fenceline.impacts.common_impacts import MONITOR_TIMEOUT_S
+from fenceline.impacts.survivability import affects_service, coupled_services, required_services
 from fenceline.judge.timeline.causes import Cause, Split, causes_of
 from fenceline.judge.timeline.fencings import fencing_events
 from fenceline.judge.timeline.history import History
 from fenceline.judge.timeline.intervals import Span, to_ns
 from fenceline.judge.timeline.ownership import Interruption, stop_begun_ns
-from fenceline.model.common_impacts import MONITOR_TIMEOUT_S
 from fenceline.model.event import DeviceEvent, DeviceReply, DeviceRequest, LinkChange
 from fenceline.model.impact import Impact
-from fenceline.model.survivability import affects_service, coupled_services, required_services
 from fenceline.model.topology import Topology
 
 

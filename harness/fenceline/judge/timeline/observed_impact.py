@@ -10,16 +10,16 @@ from collections.abc import Iterator
 from dataclasses import dataclass, replace
 from itertools import pairwise
 
+from fenceline.impacts.common_impacts import node_evacuated
+from fenceline.impacts.survivability import Partition
 from fenceline.judge.timeline.fault_records import FaultRecord
 from fenceline.judge.timeline.fencings import cut_requests
 from fenceline.judge.timeline.history import History, first_ns, once_per_run
 from fenceline.judge.timeline.impairment import Impairment, impairments
 from fenceline.judge.timeline.intervals import FOREVER, Edge, IntervalSet, Span
 from fenceline.judge.timeline.views import current_views
-from fenceline.model.common_impacts import node_evacuated
 from fenceline.model.event import Power, PoweredOff, Unclean, View
 from fenceline.model.impact import Impact
-from fenceline.model.survivability import Partition
 
 #: Any of these events shows that the guest agents follow the stack's log.
 _STACK_LOG_KINDS = ("unclean.watch", "unclean", "start.begin", "stop.begin")

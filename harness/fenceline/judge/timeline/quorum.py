@@ -6,6 +6,7 @@ from collections.abc import Iterator
 from dataclasses import replace
 from itertools import combinations, product
 
+from fenceline.impacts.survivability import has_quorum
 from fenceline.judge.timeline.fault_records import fault_records, faults_during
 from fenceline.judge.timeline.history import History, first
 from fenceline.judge.timeline.intervals import NEVER, Edge, Ended, Interval, Span, by_start, to_ns
@@ -14,7 +15,6 @@ from fenceline.judge.timeline.remote_nodes import connection_holder
 from fenceline.judge.timeline.resources import all_resource_keys
 from fenceline.model.event import Event, Power, View
 from fenceline.model.impact import Impact
-from fenceline.model.survivability import has_quorum
 
 
 def inquorate_intervals(history: History) -> list[Interval]:

@@ -7,6 +7,7 @@ from dataclasses import dataclass
 from typing import Any
 
 from fenceline.core.clock import SECOND
+from fenceline.impacts.survivability import partition_victims
 from fenceline.judge.timeline.fault_records import fault_records
 from fenceline.judge.timeline.history import History
 from fenceline.judge.timeline.intervals import Span
@@ -27,7 +28,6 @@ from fenceline.model.event import (
     View,
     events_of,
 )
-from fenceline.model.survivability import partition_victims
 
 _KINDS = ("fault.injected", "fault.healed", "quorum", "agent.start", "drbd.disk", "drbd.connection")
 _POWER_KINDS = ("power.off", "power.paused", "power.resumed")

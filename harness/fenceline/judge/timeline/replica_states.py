@@ -9,7 +9,7 @@ from __future__ import annotations
 from dataclasses import dataclass, field
 
 from fenceline.core.clock import SECOND
-from fenceline.model import common_impacts
+from fenceline.impacts import common_impacts
 from fenceline.model.event import Drbd
 from fenceline.model.impact import Impact
 from fenceline.model.topology import Topology

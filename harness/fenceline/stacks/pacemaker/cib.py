@@ -12,8 +12,8 @@ from xml.etree import ElementTree as ET
 
 from fenceline.applications import declared
 from fenceline.applications.seeding import EXPORT_AGENT, agent_parameters, export_parameters
+from fenceline.impacts.common_impacts import MONITOR_TIMEOUT_S
 from fenceline.model.addressing import vip_with_prefix
-from fenceline.model.common_impacts import MONITOR_TIMEOUT_S
 from fenceline.model.declared_daemons import AgentResource
 from fenceline.model.managed_resources import Promotable
 from fenceline.model.pacemaker_options import cib_header

@@ -9,7 +9,7 @@ from typing import Any, ClassVar, Literal, Self, cast
 
 from pydantic import Field
 
-from fenceline.model.common_impacts import MONITOR_TIMEOUT_S
+from fenceline.impacts.common_impacts import MONITOR_TIMEOUT_S
 from fenceline.model.declared_daemons import Options
 from fenceline.model.log_format import LogFormat
 from fenceline.model.stack import Quorum, StackModel

@@ -11,7 +11,7 @@ from operator import or_
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
-from fenceline.model.common_impacts import services_on
+from fenceline.impacts.common_impacts import services_on
 from fenceline.model.filesystems import CLUSTER_FILESYSTEMS, journal_problems
 from fenceline.model.impact import Impact, Link
 from fenceline.model.managed_resources import AgentOperation, ManagedResource, Promotable

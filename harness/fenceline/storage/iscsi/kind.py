@@ -9,7 +9,7 @@ from collections.abc import Iterable
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
-from fenceline.model.common_impacts import sbd_disks_lost, services_of, storage_lost
+from fenceline.impacts.common_impacts import sbd_disks_lost, services_of, storage_lost
 from fenceline.model.fencing import SCSI
 from fenceline.model.filesystems import CLUSTER_FILESYSTEMS, journal_problems
 from fenceline.model.impact import Impact

@@ -9,7 +9,7 @@ from collections.abc import Iterable
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
-from fenceline.model.common_impacts import services_of, storage_lost
+from fenceline.impacts.common_impacts import services_of, storage_lost
 from fenceline.model.impact import Impact
 from fenceline.model.storage import STORAGE, Disk, Mount, StorageKind, WireProtocol, duplicate_problems, host_problems
 from fenceline.storage.nfs.model import Nfs

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from fenceline.impacts.survivability import affects_service, coupled_services, legitimate_victims, spans_nodes
 from fenceline.judge.check_results import Tally, judge_duration
 from fenceline.judge.exemptions.availability import cannot_run
 from fenceline.judge.exemptions.scenario import expected_outage
@@ -11,7 +12,6 @@ from fenceline.judge.timeline.intervals import FOREVER, Ended, Span, to_ns
 from fenceline.judge.timeline.outages import service_outages
 from fenceline.judge.timeline.ownership import instance_interruptions, interruptions_during
 from fenceline.judge.timeline.requests import LONG_GAP_NS, SLOW_NS, outage_gaps, writes_or_probes
-from fenceline.model.survivability import affects_service, coupled_services, legitimate_victims, spans_nodes
 from fenceline.model.topology import Topology
 from fenceline.model.verdict import Outage
 

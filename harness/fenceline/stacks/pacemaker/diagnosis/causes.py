@@ -11,6 +11,7 @@ from fenceline.diagnosis.base import Cause, Diagnosis, Wait, listed
 from fenceline.diagnosis.failure import Failure, cited
 from fenceline.diagnosis.merged_log import filled
 from fenceline.diagnosis.observed_causes import UNFLUSHED, unflushed
+from fenceline.impacts.survivability import connected_partitions
 from fenceline.judge.timeline.fencings import fencing_events
 from fenceline.judge.timeline.history import first, times_of
 from fenceline.judge.timeline.impairment import impact_at
@@ -21,7 +22,6 @@ from fenceline.judge.timeline.resources import describe_start, ownership_keys
 from fenceline.model.booleans import PACEMAKER
 from fenceline.model.event import PoweredOff, View
 from fenceline.model.node_logs import LIVE
-from fenceline.model.survivability import connected_partitions
 from fenceline.stacks.pacemaker.diagnosis.fencing import Fencings
 from fenceline.stacks.pacemaker.diagnosis.monitoring import Monitoring
 from fenceline.stacks.pacemaker.diagnosis.placement import Placement

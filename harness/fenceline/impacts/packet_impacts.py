@@ -1,7 +1,7 @@
 """Impacts of packet loss, delay and rate limits.
 
 An ``Impact`` says what a fault takes from the cluster, and thus which reactions the judge accepts. Its fields are
-described in ``impact.py``.
+described in ``fenceline.model.impact``.
 """
 
 from __future__ import annotations
@@ -11,8 +11,7 @@ from functools import reduce
 from operator import or_
 from typing import TYPE_CHECKING
 
-from fenceline.model.addressing import ping_address
-from fenceline.model.common_impacts import (
+from fenceline.impacts.common_impacts import (
     FENCING_COMMANDS,
     TAKEOVER_TRIPS,
     disk_delayed,
@@ -25,6 +24,7 @@ from fenceline.model.common_impacts import (
     services_of,
     services_slowed,
 )
+from fenceline.model.addressing import ping_address
 from fenceline.model.impact import ANY_NODE, Impact, Link
 from fenceline.model.stack import STACKS
 from fenceline.model.storage import storage_kinds_in

@@ -13,7 +13,7 @@ from functools import lru_cache
 from itertools import combinations
 from typing import NamedTuple
 
-from fenceline.model import common_impacts
+from fenceline.impacts import common_impacts
 from fenceline.model.fencing import SBD
 from fenceline.model.impact import Impact, Link
 from fenceline.model.stack import NO_QUORUM

@@ -1,7 +1,7 @@
 """Impacts that several faults share: the loss of machines, links and disks.
 
 An ``Impact`` says what a fault takes from the cluster, and thus which reactions the judge accepts. Its fields are
-described in ``impact.py``.
+described in ``fenceline.model.impact``.
 
 The functions are pure and tolerate unknown names. A fault rejects an unknown name in its own check, with its own
 message.
