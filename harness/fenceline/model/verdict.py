@@ -161,6 +161,8 @@ class Incident(Outage):
         write_s: The downtime of the writes alone, or None if no client wrote.
         uncharged_s: The computing that virtual time left out. ``seconds`` is too low by up to this much.
         endpoint: The further address and port at which it was seen, or "" for the service's first.
+        expected_s: The part of ``seconds`` that the scenario expects. It does not count against the budget.
+        excused_s: The part that an observed obstacle excuses in a generated schedule. Nor does that count.
     """
 
     outages: tuple[Outage, ...] = ()
@@ -169,6 +171,13 @@ class Incident(Outage):
     write_s: float | None = None
     uncharged_s: float = 0.0
     endpoint: str = ""
+    expected_s: float = 0.0
+    excused_s: float = 0.0
+
+    @property
+    def counted_s(self) -> float:
+        """The downtime that counts against the failover budget."""
+        return max(self.seconds - self.expected_s - self.excused_s, 0.0)
 
     @property
     def impaired_s(self) -> float:
