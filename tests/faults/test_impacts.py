@@ -5,6 +5,7 @@ from __future__ import annotations
 import ast
 import dataclasses
 import functools
+import re
 from pathlib import Path
 
 import pytest
@@ -17,7 +18,7 @@ from fenceline.judge.timeline.resources import serves_clients
 from fenceline.model.event import Event
 from fenceline.model.impact import Impact
 from fenceline.model.verdict import Verdict
-from tools.reference.impacts import page, shipped_faults, shipped_topologies, table_lines
+from tools.reference.impacts import shipped_faults, shipped_topologies, table_lines
 
 TABLE = Path(__file__).with_name("impacts.txt")
 ROLE_MAPS = {name: RoleMap(topology) for name, topology in shipped_topologies().items()}
@@ -107,13 +108,14 @@ def liveness(roles: RoleMap, events: list[Event]):
 @pytest.mark.integration
 def test_table_matches_the_reviewed_copy():
     assert list(table()) == TABLE.read_text().splitlines(), (
-        "review the differences, then run: python -m tools.reference.impacts table > tests/faults/impacts.txt"
+        "review the differences, then run: python -m tools.reference.impacts > tests/faults/impacts.txt"
     )
 
 
-def test_the_page_is_up_to_date():
-    saved_page = Path(__file__).parents[2] / "docs" / "reference" / "impacts.md"
-    assert saved_page.read_text() == page(table()), "run: python -m tools.reference.impacts > docs/reference/impacts.md"
+def test_the_page_has_exactly_the_fields_of_an_impact():
+    page = Path(__file__).parents[2] / "docs" / "reference" / "impacts.md"
+    documented = re.findall(r"^\| `(\w+)` \|", page.read_text(), re.MULTILINE)
+    assert sorted(documented) == sorted(field.name for field in dataclasses.fields(Impact))
 
 
 @pytest.mark.integration

@@ -73,7 +73,7 @@ class Fault(Protocol):
             same effect from another cause, such as fencing, and returns whether it could.
         undo_scripts, change: How an attached node undoes it by itself (``fenceline.faults.cluster_handle``).
         affected_part: The part of its targets that it affects, if not the whole machine: "fencing device".
-        samples: Example parameters for the impact reference (``fenceline.faults.samples``).
+        samples: Example parameters, from which chaos starts (``fenceline.faults.samples``).
         not_in_chaos: Why chaos generates it only for a profile that names it, if that is so.
         chaos_exclusion(topology): Why chaos never generates it with these parameters; otherwise None.
         on_serving_node: True if chaos campaigns must inject it on the node that currently runs the service, because

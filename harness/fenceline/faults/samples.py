@@ -1,4 +1,4 @@
-"""Samples: example parameters of faults, for docs/reference/impacts.md and for chaos campaigns.
+"""Samples: example parameters of faults, from which chaos campaigns start.
 
 A sample such as ``node={active} networks={heartbeat-nets}`` names roles in braces, so it fits any topology. It may end
 with a requirement on the topology, such as ``?ping``. A ``RoleMap`` replaces the roles with names.
@@ -91,12 +91,6 @@ class RoleMap:
         """
         names = self.names()
         return re.sub(r"\{([a-z0-9-]+)\}", lambda match: names[match[1]], text)
-
-    def with_roles(self, text: str) -> str:
-        """Replace the topology's node names with their roles."""
-        for role, name in self.nodes.items():
-            text = re.sub(rf"(?<![\w-]){re.escape(name)}(?![\w-]|\.\w)", f"<{role}>", text)
-        return text.replace("<", "").replace(">", "")
 
 
 def _default_sample_value(parameter_type: ParameterType) -> str:
