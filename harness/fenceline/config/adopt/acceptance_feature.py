@@ -4,14 +4,17 @@ result."""
 from __future__ import annotations
 
 import math
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from dataclasses import dataclass, replace
 
 from fenceline.config.lint.diagnostic import RULES, Diagnostic
 from fenceline.config.source.failover_budget import Budget
 from fenceline.core.terminal import one_line
+from fenceline.impacts.common_impacts import services_on
+from fenceline.impacts.survivability import has_quorum, required_services
 from fenceline.judge.timeline.resources import serves_clients
 from fenceline.model.fencing import SBD
+from fenceline.model.impact import Impact
 from fenceline.model.topology import Service, Topology
 from fenceline.stacks.capabilities import capabilities_of
 from fenceline.storage.drbd.resources import resource_of
@@ -212,6 +215,11 @@ def _rejoin_scenario(topology: Topology, budget: float) -> Scenario:
 def _since(words: str) -> str:
     """Return the clause that starts a step's window at the earlier step with these ``words``."""
     return f', counted from "{words}"'
+
+
+def _expected_outages(services: Iterable[str], why: str) -> tuple[str, ...]:
+    """Return the Given steps for a scenario in which no safe design could keep ``services`` up."""
+    return tuple(f'an outage of "{name}" is expected: {why}' for name in services)
 
 
 def _recovery_deadline_s(topology: Topology, budget: float) -> int:
@@ -473,6 +481,8 @@ def _storage_faults(topology: Topology, name: str, within: str) -> Iterator[Scen
         )
     drbd_resource = resource_of(topology, name)
     if drbd_resource is not None:
+        on_disk = services_on(topology, drbd_resource.name)
+        dependants = [other for other in topology.services if required_services(topology, other) & on_disk]
         yield Scenario(
             "replication",
             "The replication link is cut, then the primary loses power",
@@ -482,13 +492,14 @@ def _storage_faults(topology: Topology, name: str, within: str) -> Iterator[Scen
                 "Then nothing was taken over before the fencing",
                 "Then no replica had a history of its own",  # no DRBD split brain
             ),
+            _expected_outages(dependants, "the only replica with the latest writes has no power"),
         )
 
 
 def _cluster_wide_faults(
     topology: Topology, name: str, recovery_s: int, budget: float, capabilities: frozenset[str]
 ) -> Iterator[Scenario]:
-    expected_outage = (f'an outage of "{name}" is expected: no node has power',)
+    expected_outage = _expected_outages(topology.services, "no node has power")
     yield Scenario(
         "dark",
         "The whole cluster loses power and restarts",
@@ -525,7 +536,8 @@ def _cluster_wide_faults(
             expected_outage,
         )
     if len(members) > 2 and topology.stack.on_corosync and topology.stack.quorum.policy == "majority":
-        lost = members[len(members) // 2 :]
+        lost = members[(len(members) - 1) // 2 :]  # more than half: a tie breaker survives the loss of exactly half
+        must_stop = not has_quorum(topology, Impact(), frozenset(members) - frozenset(lost))
         yield Scenario(
             "minority",
             "Most nodes lose power, and the rest have no quorum",
@@ -534,7 +546,7 @@ def _cluster_wide_faults(
                 f"When {math.ceil(topology.stack.notice_s + budget)} seconds pass",
                 *quorum_check,
             ),
-            (f'an outage of "{name}" is expected: most nodes have no power',),
+            _expected_outages(topology.services, "most nodes have no power") if must_stop else (),
         )
     if topology.stack.manages_resources:
         yield Scenario(
