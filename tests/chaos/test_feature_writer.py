@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from dataclasses import asdict
 from types import SimpleNamespace
 
@@ -13,6 +14,7 @@ from fenceline.chaos.profile import load_profile
 from fenceline.chaos.schedule import ACTIVE_NODE_NOW, Action, parse_schedule, resolve_roles
 from fenceline.chaos.step_writer import StepWriter
 from fenceline.faults import make_fault
+from fenceline.impacts.survivability import is_independent
 from fenceline.model.load import load_topology
 from fenceline.scenario.roles import assign_roles
 from fenceline.steps.scheduling import step_for
@@ -108,6 +110,7 @@ Feature: Found by chaos on web-iscsi
         web:
           failover_budget: 20s
       """
+    And an outage of "web" is expected: no quorum without rs-01, rs-02
     When 200 ms after the standby starts to mount: the power of the node that serves now is cut
     And 5200 ms after the standby starts to mount: the fault "power-off" is healed
     And 2 seconds pass
@@ -132,7 +135,7 @@ def test_every_line_of_a_feature_is_a_step(web):
         text = feature_text(FailingSchedule(generator.generate(seed, 60), "failover budget", "1 of 1"), web)
         for line in text.splitlines():
             keyword, _, step_text = line.strip().partition(" ")
-            if keyword in ("When", "And"):
+            if keyword in ("When", "And") and "is expected: " not in step_text:
                 step_for(None, step_text)
             if keyword == "Then":
                 assert step_text == "the cluster has recovered within 300 seconds"
@@ -154,3 +157,40 @@ def test_nodes_are_named_if_the_service_has_no_preferred_node():
 def test_a_fault_on_the_node_that_runs_the_service_has_a_step(web, fault):
     action = Action.model_construct(fault=fault, parameters={"node": ACTIVE_NODE_NOW, "service": "web"})
     assert StepWriter(web, "web").injection_step(action)
+
+
+def action(fault, at, lasts=None, **parameters):
+    return {"fault": fault, "with": parameters, "at": at, "for": lasts}
+
+
+def expected_outages(topology, actions):
+    schedule = parse_schedule({"topology": topology.name, "actions": actions}, "x")
+    text = feature_text(FailingSchedule(schedule, "single mount", "1 of 1"), topology)
+    return re.findall(r'And an outage of "(.+)" is expected: ', text)
+
+
+KILL = {"node": ACTIVE_NODE_NOW, "service": "web"}
+
+
+@pytest.mark.parametrize(
+    ("actions", "is_expected"),
+    [
+        ([action("power-off", 1, node="rs-01")], False),
+        ([action("power-off", 1, node="rs-01"), action("power-off", 500, node="rs-02")], True),
+        ([action("power-off", 1, 5, node="rs-01"), action("power-off", 500, node="rs-02")], False),
+        ([action("power-off", 1, 5, node="san-01")], True),
+        ([action("service-stopped", 1, 5, service="web")], True),
+        ([action("maintenance", 1, 20)], False),
+        ([action("maintenance", 1, 20), action("service-kill", 5, **KILL)], True),
+        ([action("maintenance", 1, 20), action("service-kill", 22, **KILL)], False),
+        ([action("service-kill", 1, **KILL), action("maintenance", 60, 20)], False),
+    ],
+)
+def test_an_outage_is_expected_only_if_the_faults_are_not_survivable(web, actions, is_expected):
+    assert expected_outages(web, actions) == (["web"] if is_expected else [])
+
+
+def test_no_outage_is_expected_of_a_service_that_can_survive():
+    topology = load_topology("services-3")
+    independent = next(name for name in topology.services if is_independent(topology, name))
+    assert expected_outages(topology, [action("service-stopped", 1, 5, service=independent)]) == [independent]

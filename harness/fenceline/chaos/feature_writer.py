@@ -9,8 +9,11 @@ from dataclasses import dataclass
 
 import yaml
 
+from fenceline.chaos.generation.footprints import Footprints
+from fenceline.chaos.generation.survivability import Survivability
 from fenceline.chaos.schedule import Action, Schedule, resolve_roles, service_of
 from fenceline.chaos.step_writer import StepWriter
+from fenceline.core.terminal import one_line
 from fenceline.faults import FAULTS, duration_of, make_fault
 from fenceline.faults.claims import OneShot
 from fenceline.judge.registry import INVARIANTS
@@ -54,12 +57,29 @@ def feature_text(failure: FailingSchedule, topology: Topology, notes: Iterable[s
     if schedule.changes:
         text = yaml.dump(schedule.changes, Dumper=_DocstringDumper, sort_keys=False, width=math.inf)
         lines += ['      """', *(f"      {line}" for line in text.splitlines()), '      """']
+    for name, why in _unavoidable_outages(schedule, topology, service).items():
+        lines.append(one_line(f'    And an outage of "{name}" is expected: {why}'))
     keyword = "When"
     for line in _when_steps(schedule, writer):
         lines.append(f"    {keyword} {line}")
         keyword = "And"
     lines.append(f"    Then {_then_step(failure.invariant, topology)}")
     return "\n".join(lines) + "\n"
+
+
+def _unavoidable_outages(schedule: Schedule, topology: Topology, service: str) -> dict[str, str]:
+    """Return {service: why} for the services for which the faults of ``schedule`` are not survivable."""
+    survivability = Survivability(topology)
+    footprints = Footprints(survivability, service)
+    predicted = []
+    for action in schedule.actions:
+        if action.not_converted:
+            continue
+        end_s = math.inf  # A fault that no step heals stays active until the scenario ends.
+        if action.at is not None and issubclass(FAULTS[action.fault], OneShot):
+            end_s = action.at
+        predicted.append(footprints.of(action, end_s))
+    return survivability.unavoidable_outages(predicted)
 
 
 def _title(schedule: Schedule, writer: StepWriter, invariant: str) -> str:

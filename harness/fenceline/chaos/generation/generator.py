@@ -8,12 +8,13 @@ from __future__ import annotations
 
 import dataclasses
 import math
-from collections.abc import Callable, Sequence
+from collections.abc import Sequence
 from dataclasses import replace
 from functools import cached_property
 from importlib.metadata import version
 from typing import Any
 
+from fenceline.chaos.generation.footprints import Footprints
 from fenceline.chaos.generation.moments import DELAYS_S, failover_moments
 from fenceline.chaos.generation.parameters import (
     SHARE_NEAR_TIMEOUT,
@@ -24,27 +25,25 @@ from fenceline.chaos.generation.parameters import (
     with_parameter,
 )
 from fenceline.chaos.generation.survivability import Footprint, Survivability
-from fenceline.chaos.profile import Profile, family
+from fenceline.chaos.profile import Profile
 from fenceline.chaos.random_stream import RandomStream
 from fenceline.chaos.schedule import (
     ACTIVE_NODE_NOW,
     Action,
     Schedule,
     probe_interval_for,
-    resolve_roles,
     service_of,
 )
 from fenceline.chaos.step_writer import StepWriter
 from fenceline.chaos.topology_key import topology_key
 from fenceline.core.distribution import DISTRIBUTION
 from fenceline.core.errors import FaultError, FencelineError
-from fenceline.faults import FAULTS, duration_of, make_fault
-from fenceline.faults.claims import OneShot, claims_of
+from fenceline.faults import FAULTS, duration_of
+from fenceline.faults.claims import OneShot
 from fenceline.faults.compatibility import incompatibility
 from fenceline.faults.parameters import NODE, NameList, types_of
 from fenceline.faults.samples import RoleMap, samples, unchecked_fault
 from fenceline.model.topology import Topology
-from fenceline.scenario.roles import assign_roles
 
 #: How many candidates are tried for an action that is compatible with the earlier ones.
 _MAX_ATTEMPTS = 8
@@ -110,7 +109,7 @@ class ScheduleGenerator:
         self._timeouts_s = timeouts_s(topology, self.service)
         self._variations = variations or [(topology, changes)]
         self._generators: dict[str, ScheduleGenerator] = {}
-        self._impact_cache: dict[str, tuple[tuple, frozenset]] = {}
+        self._footprints = Footprints(self._survivability, self.service)
         self._role_map = RoleMap(topology, topology.preferred_nodes(self.service), self.service)
         self._samples = {name: self._usable_samples(name) for name in profile.weights()}
         weights = {name: weight for name, weight in profile.weights().items() if self._samples[name]}
@@ -244,7 +243,7 @@ class ScheduleGenerator:
                 }
             )
             is_retargeted = ACTIVE_NODE_NOW in parameters.values()
-            if is_retargeted and not all(map(self._is_allowed, self._faults(action))):
+            if is_retargeted and not all(map(self._is_allowed, self._footprints.faults(action))):
                 return None
             return action, self.footprint(action, length_s)
         except FencelineError:
@@ -318,54 +317,8 @@ class ScheduleGenerator:
     # Impact and compatibility.
 
     def footprint(self, action: Action, length_s: float) -> Footprint:
-        """Return when and how ``action`` affects the cluster, in a schedule of ``length_s`` seconds.
-
-        An action that waits for a moment is assumed to be active throughout.
-
-        Raises:
-            FaultError: If there is no such fault, or its parameters name something that does not exist.
-        """
-        impacts, claims = self._impacts_and_claims(action)
-        is_admin = family(action.fault) == "administration"
-        if action.at is None:
-            return Footprint(0.0, length_s, math.inf, impacts, claims, is_admin)
-        seconds = action.lasts if action.lasts is not None else self._intrinsic_duration_s(action)
-        end_s = max(length_s, action.at) if seconds is None else action.at + seconds
-        return Footprint(action.at, end_s, self._survivability.recovered_s(end_s, impacts), impacts, claims, is_admin)
-
-    def _faults(self, action: Action) -> list[Any]:
-        """Return the faults that ``action`` may become: one for each node that its target may be."""
-        node_by_role = assign_roles(self.topology, self.service, self.topology.preferred_nodes(self.service)[0])
-
-        def node_of(active_node: str) -> Callable[[str], str]:
-            def name(text: str) -> str:
-                if text == ACTIVE_NODE_NOW:
-                    return active_node
-                return node_by_role.get(text, text.removeprefix("node "))
-
-            return name
-
-        follows_service = ACTIVE_NODE_NOW in action.parameters.values()
-        possible_active_nodes = self.topology.preferred_nodes(self.service) if follows_service else ("",)
-        return [
-            make_fault(action.fault, **resolve_roles(action.fault, action.parameters, node_of(node)))
-            for node in possible_active_nodes
-        ]
-
-    def _intrinsic_duration_s(self, action: Action) -> float | None:
-        return duration_of(self._faults(action)[0]) or None  # The duration does not depend on the target.
-
-    def _impacts_and_claims(self, action: Action) -> tuple[tuple, frozenset]:
-        key = f"{action.fault} {action.parameters}"
-        if key not in self._impact_cache:
-            faults = self._faults(action)
-            self._impact_cache[key] = (
-                tuple(dict.fromkeys(fault.impact(self.topology) for fault in faults)),
-                frozenset(
-                    (claim.resource, claim.shared) for fault in faults for claim in claims_of(fault, self.topology)
-                ),
-            )
-        return self._impact_cache[key]
+        """Return when and how ``action`` affects the cluster. See ``Footprints.of``."""
+        return self._footprints.of(action, length_s)
 
     def _is_compatible(self, footprint: Footprint, others: Sequence[Footprint]) -> bool:
         """Return whether the profile allows an action with ``footprint`` in addition to ``others``."""

@@ -12,7 +12,13 @@ from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
 
 from fenceline.impacts import common_impacts
-from fenceline.impacts.survivability import exemption_reason, legitimate_victims, partition_victims, poorly_connected
+from fenceline.impacts.survivability import (
+    affects_service,
+    exemption_reason,
+    legitimate_victims,
+    partition_victims,
+    poorly_connected,
+)
 from fenceline.model.impact import Impact
 from fenceline.model.topology import Topology
 
@@ -112,11 +118,37 @@ class Survivability:
         links = Impact(dead_links=impact.dead_links, lossy_links=impact.lossy_links)
         return bool(partition_victims(self.topology, links) or poorly_connected(self.topology, links))
 
-    def _check_all_outcomes(self, footprints: Sequence[Footprint]) -> bool:
-        outcomes_per_action = [
+    def unavoidable_outages(self, footprints: Sequence[Footprint]) -> dict[str, str]:
+        """Return {service: why} for the services that ``footprints`` may at some time leave no way to run."""
+        reasons: dict[str, str] = {}
+        for at_s in sorted({action.begin_s for action in footprints}):
+            active = [action for action in footprints if action.begin_s <= at_s < action.recovered_s]
+            combinations = itertools.product(*self._outcomes_per_action(active))
+            for impact in map(_combined, itertools.islice(combinations, _MAX_OUTCOMES)):
+                for name in self.topology.services:
+                    if reason := exemption_reason(self.topology, name, impact):
+                        reasons.setdefault(name, reason)
+            # The cluster resumes its work as soon as the service is managed again.
+            present = _combined(impact for action in active if at_s <= action.end_s for impact in action.impacts)
+            for name in self.topology.services:
+                if self._fails_while_unmanaged(name, present):
+                    reasons.setdefault(name, "it fails while the cluster is told not to recover it")
+        return reasons
+
+    def _fails_while_unmanaged(self, service: str, impact: Impact) -> bool:
+        return any(
+            impact.is_unmanaged(service, node) and affects_service(self.topology, service, node, impact, in_place=True)
+            for node in self.topology.preferred_nodes(service)
+        )
+
+    def _outcomes_per_action(self, footprints: Sequence[Footprint]) -> list[tuple[Impact, ...]]:
+        return [
             tuple(dict.fromkeys(outcome for impact in action.impacts for outcome in self.outcomes(impact)))
             for action in footprints
         ]
+
+    def _check_all_outcomes(self, footprints: Sequence[Footprint]) -> bool:
+        outcomes_per_action = self._outcomes_per_action(footprints)
         if math.prod(map(len, outcomes_per_action)) > _MAX_OUTCOMES:
             return False
         return all(
