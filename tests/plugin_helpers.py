@@ -43,7 +43,8 @@ def judge(events, topology):
         verdict = Verdict.BROKEN
     figures = {} if "bare" in tags else real.figures
     end_ns = None if "forever" in tags else 10**9
-    incidents = (Incident("web", 0, end_ns, 1.0 * len(topology.nodes), 0.1),) if "away" in tags else ()
+    incident = Incident("web", 0, end_ns, 1.0 * len(topology.nodes), 0.1, expected_s=2.0 * ("expected" in tags))
+    incidents = (incident,) if "away" in tags else ()
     return Judgement(verdict, (CheckResult("single mount", verdict, "as the tag says"),), incidents, figures)
 
 fenceline.scenario.pool.ProvisionedCluster = make

@@ -35,6 +35,7 @@ from fenceline.core.errors import HostError
 from fenceline.model.documents import parse_yaml
 from fenceline.model.verdict import Verdict
 from fenceline.report.allure_files import run_folders
+from fenceline.report.availability import Availability
 from fenceline.report.stats import Duration
 from tests.chaos.campaign_helpers import NO_BASELINE, PLAN, ScriptedCampaign, generator_for
 from tests.fakecluster import ROOT
@@ -430,3 +431,20 @@ def test_an_unknown_driver_is_refused_with_its_location(tmp_path):
             load_plan(plan)
         assert "plan.yaml" in error.value.message
     assert Plan(topologies=("web-iscsi",), confirm={"uml": 2}).key == Plan(topologies=("web-iscsi",)).key
+
+
+def test_the_reports_say_for_how_long_availability_was_not_judged(tmp_path):
+    summary, _ = run_and_summarize(tmp_path, "night", {})
+    assert "availability" not in summary.text
+    first, second, *others = summary.episodes
+    first = replace(first, outcome=replace(first.outcome, availability=Availability(60.0, 30.0)))
+    second = replace(second, outcome=replace(second.outcome, availability=Availability(140.0, 10.0)))
+    summary = replace(summary, episodes=[first, second, *others])
+    own = "availability was judged for 50 % of 60.0 s, and not for 30.0 s"
+    total = "availability was judged for 80 % of 200.0 s, and not for 40.0 s (in 2 of 6 episodes)"
+    with open_chaos_history(tmp_path / "history.sqlite") as history:
+        page = campaign_page(summary, history, tmp_path)
+    write_allure(summary, tmp_path / "allure")
+    results = "".join(path.read_text() for path in (tmp_path / "allure").glob("*-result.json"))
+    assert total in summary.text and total in page and total in results
+    assert own in page and own in results

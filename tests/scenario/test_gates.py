@@ -31,7 +31,7 @@ FEATURE = """
 )
 def test_a_gate(times_s, unmeasured, is_met, text):
     times = [Duration(seconds) if seconds else Duration(2.0, is_over=False) for seconds in times_s]
-    actual, reason = Gate(95, 5.0).check(times, unmeasured)
+    actual, reason = Gate(95, 5.0).check(times, times, unmeasured)
     assert (actual == "PASS") is is_met and text in reason
 
 
@@ -40,6 +40,8 @@ def test_a_gate(times_s, unmeasured, is_met, text):
     ("tags", "options", "status", "text"),
     [
         ("@p50(4s)", (), 0, "p50 of 2 runs is 3.00 s, and may be at most 4 s"),
+        ("@p50(2s) @expected", (), 0, "is 1.00 s, and may be at most 2 s; with the downtime that was expected or"),
+        ("@p50(0.5s) @expected", (), 1, "3.00 s (2.00 s expected)"),
         ("@p50(2.5s) @repeat(3)", ("-n", "2"), 1, "FAIL: percentile gate: p50 of 3 runs is 3.00 s"),
         ("", ("--fenceline-gate=p50=1s",), 1, "1 failed, 2 passed"),
         ("@p50(2.5s) @verdict-FAIL", (), 1, "FAIL: percentile gate: p50 of 2 runs is 3.00 s"),

@@ -292,7 +292,7 @@ class Campaign:
             return
         if number in self._submitted_s:
             self.store.set_worker_time(number, self.clock() - self._submitted_s.pop(number))
-        self.log_progress(f"episode {number}: {outcome.verdict}: {outcome.reason}")
+        self.log_progress(f"episode {number}: {outcome.verdict}: {outcome.result_text}")
         if outcome.verdict is Verdict.PASS and not self._needs_full_folder(number):
             trim(self._episode_folder(number))
         elif outcome.folder:

@@ -53,6 +53,7 @@ from fenceline.model.event import (
 from fenceline.model.load import load_with_overrides
 from fenceline.model.topology import Topology
 from fenceline.model.verdict import Incident, Judgement, Verdict
+from fenceline.report.availability import availability_of
 from fenceline.report.tables import failover_durations, redundancy_duration
 from fenceline.scenario.context import ScenarioContext
 from fenceline.scenario.pool import ClusterPool
@@ -275,7 +276,10 @@ def saved_outcome(folder: Path) -> Outcome:
     failovers = tuple(failover_durations(run.judgement))
     violated = tuple(dict.fromkeys(each.invariant for finding in findings for each in finding.violations))
     verdict, reason = run.judgement.verdict, run.judgement.reason
-    return Outcome(verdict, reason, violated, str(folder), failovers=failovers, findings=findings)
+    availability = availability_of(run.judgement)
+    return Outcome(
+        verdict, reason, violated, str(folder), failovers=failovers, findings=findings, availability=availability
+    )
 
 
 def outcome_of(judgement: Judgement, context: ScenarioContext) -> Outcome:
@@ -299,6 +303,8 @@ def outcome_of(judgement: Judgement, context: ScenarioContext) -> Outcome:
         trace=tuple(next((event.trace for event in reversed(events) if isinstance(event, EpisodeEnd)), ())),
         failovers=tuple(failover_durations(judgement)),
         last_failover=last_failover(judgement.failovers, events),
+        counted_s=tuple(incident.counted_s for incident in judgement.failovers),
+        availability=availability_of(judgement),
         reaction=first_reaction(history) if history else None,
         starved_s=_starved_s(history) if history else 0.0,
         redundancy=redundancy_duration(judgement),

@@ -15,6 +15,7 @@ from fenceline.core.terminal import one_line, printable
 from fenceline.model.documents import parse_json
 from fenceline.model.strict import SingleLine
 from fenceline.model.verdict import Verdict
+from fenceline.report.availability import Availability
 from fenceline.report.stats import Duration
 
 #: Limits for the outcome of an untrusted worker.
@@ -66,6 +67,8 @@ class Outcome:
         findings: The incidents in which invariants were violated.
         harness_error: Why the harness or its host failed, in an episode that is FAIL all the same.
         full_folder: The episode's folder on the worker's host, if a write to it found no space.
+        counted_s: The part of each of ``failovers`` that counts against the budget. Earlier releases recorded none.
+        availability: For how long availability was not judged, if that is known.
     """
 
     verdict: Verdict
@@ -84,6 +87,13 @@ class Outcome:
     last_failover: Failover | None = None
     reaction: Reaction | None = None
     starved_s: _Seconds = 0.0
+    counted_s: tuple[_Seconds, ...] = ()
+    availability: Availability | None = None
+
+    @property
+    def result_text(self) -> str:
+        """The ``reason``, and for how long availability was not judged."""
+        return f"{self.reason}; {self.availability}" if self.availability else self.reason
 
     @property
     def all_findings(self) -> tuple[Finding, ...]:
@@ -151,10 +161,13 @@ def checked_outcome(text: str, episode_folder: Path) -> Outcome:
     names = (*outcome.violated, *outcome.trace, *(name for injection in outcome.hits for name in injection))
     if not all(abs(time_s) <= _MAX_SECONDS for time_s in times_s) or not all(map(str.isprintable, names)):
         return malformed
+    availability = outcome.availability
+    if availability and not 0 <= availability.unjudged_s <= availability.seconds <= _MAX_SECONDS:
+        return malformed
     described = {violation.invariant for finding in outcome.findings for violation in finding.violations}
     if outcome.failed != bool(outcome.violated) or not described <= set(outcome.violated):
         return malformed
-    if len(outcome.failovers) > _MAX_FAILOVERS or len(outcome.findings) > _MAX_FINDINGS:
+    if max(len(outcome.failovers), len(outcome.counted_s)) > _MAX_FAILOVERS or len(outcome.findings) > _MAX_FINDINGS:
         return malformed
     run_folders = (
         path for path in episode_folder.glob("*") if path.name == Path(outcome.folder).name and path.is_dir()

@@ -14,6 +14,23 @@ from fenceline.model.verdict import (
 
 def outage_text(outage: Outage) -> str:
     """Describe an incident or one of its outages, such as "web was down for 14.92 s ± 0.04 s (rs-01 → rs-02)"."""
+    text = _measured_text(outage)
+    if isinstance(outage, Incident) and (uncounted := uncounted_text(outage.expected_s, outage.excused_s)):
+        text += f", of which {uncounted}"
+    return text
+
+
+def uncounted_text(expected_s: float, excused_s: float) -> str:
+    """Name the parts of a downtime that do not count against the budget, such as "62.00 s expected". It may be ""."""
+    parts = []
+    if expected_s:
+        parts.append(f"{expected_s:.2f} s expected")
+    if excused_s:
+        parts.append(f"{excused_s:.2f} s not judged")
+    return ", ".join(parts)
+
+
+def _measured_text(outage: Outage) -> str:
     owners = (
         f" ({outage.owner_before or '?'} → {outage.owner_after or '?'})"
         if (outage.owner_before or outage.owner_after)

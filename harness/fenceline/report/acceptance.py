@@ -12,12 +12,12 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any
 
-from fenceline.diagnosis.result_text import bystander_text, violation_text, worst_failover
+from fenceline.diagnosis.result_text import bystander_text, uncounted_text, violation_text, worst_failover
 from fenceline.judge import judge, load_run
 from fenceline.judge.figures import DIFFERENCES
 from fenceline.judge.registry import INVARIANTS
 from fenceline.judge.timeline.history import History
-from fenceline.model.event import Declaration, FaultBegin, InitialState, ManualStep, Ready, events_of
+from fenceline.model.event import FaultBegin, InitialState, ManualStep, Ready
 from fenceline.model.load import TopologyError
 from fenceline.model.run_folder import AlteredRunError, read_run_facts, reporting_bad_events
 from fenceline.model.verdict import Harm, Judgement, Verdict, time_scale_text
@@ -44,7 +44,9 @@ class Row:
         redundancy_s: The time until a standby was available again.
         picture: The timeline as SVG, for a run that did not pass.
         causes: The diagnostics on the configuration that explain a failure.
-        expected: Whether the scenario expects an outage, as when no node has power.
+        expected_s: The part of ``downtime_s`` that the scenario expects, as when no node has power.
+        excused_s: The part that was not judged.
+        counted_s: The most downtime of any incident that counts against the budget.
         unobservable: (invariant, reason) for those that an attached cluster does not show.
         manual_steps: What Fenceline did in an administrator's place.
         initial_conditions: The stopped resources, bans and the like with which the cluster counted as healthy.
@@ -67,7 +69,9 @@ class Row:
     picture: str = ""
     causes: tuple[dict[str, Any], ...] = ()
     versions: dict[str, Any] = field(default_factory=dict)
-    expected: bool = False
+    expected_s: float = 0.0
+    excused_s: float = 0.0
+    counted_s: float = 0.0
     unobservable: tuple[tuple[str, str], ...] = ()
     manual_steps: tuple[ManualStep, ...] = ()
     initial_conditions: tuple[str, ...] = ()
@@ -97,12 +101,13 @@ class Row:
         """The downtime as the table shows it."""
         if self.downtime_s is None:
             return "none"
+        uncounted = uncounted_text(self.expected_s, self.excused_s)
         return (
             (f"{self.downtime_s:.2f} ± {self.plus_minus:.2f}" if self.is_over else f"≥ {self.downtime_s:.2f}")
             + time_scale_text(self.time_scale)
             + ("" if self.is_over else ", not over")
-            + (", as expected" if self.expected else "")
-            + (", with a manual step" if self.expected and self.manual_steps else "")
+            + (f", of which {uncounted}" if uncounted else "")
+            + (", with a manual step" if self.expected_s and self.manual_steps else "")
         )
 
 
@@ -169,7 +174,9 @@ def read_row(folder: Path, diagnostics: dict[str, list[dict[str, Any]]]) -> Row 
         picture=picture,
         causes=tuple(diagnostics.get(name, ())) if judgement.verdict is Verdict.FAIL else (),
         versions=info.get("versions") or {},
-        expected=any(declaration.outage for declaration in events_of(Declaration, events)),
+        expected_s=0.0 if worst is None else worst.expected_s,
+        excused_s=0.0 if worst is None else worst.excused_s,
+        counted_s=max((incident.counted_s for incident in judgement.failovers), default=0.0),
         unobservable=tuple((result.check, result.reason) for result in judgement.results if result.is_unobservable),
         manual_steps=tuple(note for note in notes if isinstance(note, ManualStep)),
         initial_conditions=tuple(text for note in notes if isinstance(note, InitialState) for text in note.conditions),
@@ -222,15 +229,21 @@ def summary(adoption: dict[str, Any], rows: Sequence[Row], planned: int, live: L
 
 
 def _downtime_sentence(cluster: str, rows: Sequence[Row]) -> str:
-    outages = [row for row in rows if row.downtime_s is not None and not row.expected]
+    left_out = []
+    if any(row.expected_s for row in rows):
+        left_out.append("expected outages")
+    if any(row.excused_s for row in rows):
+        left_out.append("time that was not judged")
+    remark = f", not counting {' or '.join(left_out)}" if left_out else ""
+    outages = [row for row in rows if row.counted_s or not row.is_over]
     if not outages and any(row.verdict in (Verdict.INVALID, Verdict.BROKEN) for row in rows):
-        return f"No outage of {cluster} was measured, but a scenario that ended early may have caused one."
+        return f"No outage of {cluster} was measured{remark}, but a scenario that ended early may have caused one."
     if not outages:
-        return f"No client of {cluster} saw an outage."
-    worst = max(outages, key=lambda row: (not row.is_over, row.downtime_s))
+        return f"No client of {cluster} saw an outage{remark}."
+    worst = max(outages, key=lambda row: (not row.is_over, row.counted_s))
     if not worst.is_over:
-        return f"The longest downtime of {cluster} was at least {worst.downtime_s:.1f} s, and outlasted the run."
-    return f"The longest downtime of {cluster} was {worst.downtime_s:.1f} s."
+        return f"The longest downtime of {cluster} was at least {worst.counted_s:.1f} s{remark}, and outlasted the run."
+    return f"The longest downtime of {cluster} was {worst.counted_s:.1f} s{remark}."
 
 
 def _verdict_sentence(adoption: dict[str, Any], rows: Sequence[Row], planned: int, live: LiveRun | None) -> str:

@@ -33,7 +33,7 @@ from allure_pytest.utils import get_status, get_status_details
 from fenceline.core.distribution import DISTRIBUTION
 from fenceline.core.masking import KnownSecrets
 from fenceline.core.repetition import REPETITION_PARAMETER, repetition_seed
-from fenceline.diagnosis.result_text import worst_failover
+from fenceline.diagnosis.result_text import uncounted_text, worst_failover
 from fenceline.model.run_folder import read_run_facts, without_repetition
 from fenceline.model.verdict import Judgement, Verdict, time_scale_text
 from fenceline.report import history
@@ -49,6 +49,7 @@ from fenceline.report.allure_masking import StepText, all_steps, mask_result
 from fenceline.report.allure_metadata import GATE_CHECK, with_category, write_metadata
 from fenceline.report.allure_results import POINT, REPETITION, merge_runs
 from fenceline.report.attachments import attach_tables, is_active
+from fenceline.report.availability import availability_text
 from fenceline.report.old_reports import move_old_results
 from fenceline.report.stats import run_failover_time
 from fenceline.report.tables import conditions_text, failover_durations
@@ -90,7 +91,11 @@ def attach_run(folder: Path, judgement: Judgement, explanation: str = "", secret
             # Like the seed, it is excluded from the history id.
             worst, services = worst_failover(judgement), {incident.service for incident in judgement.failovers}
             value = f"{time.text()} s" + (f" ({worst.service})" if worst and len(services) > 1 else "")
+            if worst and (uncounted := uncounted_text(worst.expected_s, worst.excused_s)):
+                value += f", of which {uncounted}"
             result.parameters.append(Parameter(name="failover time", value=value, excluded=True))
+        if availability := availability_text(judgement):
+            result.parameters.append(Parameter(name="availability", value=availability, excluded=True))
         if judgement.conditions:
             result.parameters.append(Parameter(name="conditions", value=conditions_text(judgement), excluded=True))
         attach_tables(judgement)

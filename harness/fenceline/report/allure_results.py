@@ -38,8 +38,9 @@ from fenceline.report.allure_files import (
 )
 from fenceline.report.allure_trend import show_trend
 from fenceline.report.attachments import Attachment, save_evidence
+from fenceline.report.builds import seconds_text
 from fenceline.report.history import Figures
-from fenceline.report.overview import Row, overview, seconds_text
+from fenceline.report.overview import Row, overview
 from fenceline.report.stats import Duration
 
 #: The parameters that distinguish the runs of one scenario.
@@ -196,7 +197,7 @@ def downtime_text(downtime: Duration | None) -> str:
 
 
 def _show_figures(result: Result, row: Row) -> None:
-    parts = [downtime_text(row.downtime)]
+    parts = [f"down {row.latest.downtime_text}" if row.downtime else downtime_text(None)]
     if row.budget_s:
         parts.append(f"budget {row.cells['Budget']}")
     if row.failed_check:

@@ -53,6 +53,18 @@ class Point:
         return run_failover_time(failover_times(self.runs), has_passed=False)
 
     @property
+    def counted_s(self) -> float:
+        """The most downtime of a run that counts against the budget."""
+        return max(run.counted_s for run in self.runs)
+
+    @property
+    def downtime_text(self) -> str:
+        """The ``downtime`` with its expected part, such as "80.10 s (62.00 s expected)"."""
+        text = seconds_text(self.downtime)
+        longest = max(self.runs, key=lambda run: run.downtime_s)
+        return f"{text} ({longest.uncounted_text})" if longest.uncounted_text else text
+
+    @property
     def era(self) -> str:
         """See ``Figures``."""
         return self.runs[-1].era
@@ -61,6 +73,11 @@ class Point:
     def budget_s(self) -> float | None:
         """The failover budget, if it was recorded."""
         return min((run.budget for run in self.runs if run.budget), default=None)
+
+
+def seconds_text(time: Duration | None) -> str:
+    """Format a downtime with its unit, or a dash if none was measured."""
+    return f"{time.text()} s" if time else "-"
 
 
 def comparable_points(points: Sequence[Point]) -> list[Point]:

@@ -2,7 +2,8 @@
 
 Runs are grouped by topology, scenario, driver, versions and host. All data but the accepted regressions and the
 percentile gates comes from run folders, so a lost file can be rebuilt. A run is identified by its original name, start
-time and host, wherever its folder is now. The table ``outage`` has one row for each incident.
+time and host, wherever its folder is now. The table ``outage`` has one row for each incident, and
+``uncounted`` has the seconds of it that do not count against the budget.
 """
 
 from __future__ import annotations
@@ -25,6 +26,7 @@ import yaml
 from fenceline.core.lock import is_in_use
 from fenceline.core.masking import mask
 from fenceline.core.paths import database_file
+from fenceline.diagnosis.result_text import uncounted_text
 from fenceline.model.documents import parse_json, parse_yaml
 from fenceline.model.run_folder import (
     AlteredRunError,
@@ -56,6 +58,9 @@ CREATE TABLE IF NOT EXISTS outage (
     run INTEGER NOT NULL REFERENCES run(id) ON DELETE CASCADE, number INTEGER NOT NULL, service TEXT NOT NULL,
     seconds REAL NOT NULL, plus_minus REAL NOT NULL, finished INTEGER NOT NULL, phases TEXT NOT NULL,
     PRIMARY KEY (run, number));
+CREATE TABLE IF NOT EXISTS uncounted (
+    run INTEGER NOT NULL REFERENCES run(id) ON DELETE CASCADE, number INTEGER NOT NULL, expected REAL NOT NULL,
+    excused REAL NOT NULL, PRIMARY KEY (run, number));
 CREATE TABLE IF NOT EXISTS budget (run INTEGER PRIMARY KEY REFERENCES run(id) ON DELETE CASCADE, seconds REAL NOT NULL);
 CREATE TABLE IF NOT EXISTS build (
     run INTEGER PRIMARY KEY REFERENCES run(id) ON DELETE CASCADE, build TEXT NOT NULL, build_number TEXT NOT NULL,
@@ -126,12 +131,22 @@ class RunKind(StrEnum):
 
 
 class IncidentFigures(NamedTuple):
-    """One incident: its downtime, the error bound in seconds, and (name, seconds) for each phase."""
+    """One incident: its downtime, the error bound in seconds, and (name, seconds) for each phase.
+
+    ``expected_s`` and ``excused_s`` are as in ``Incident``. They are 0 for the runs of Fenceline 2.0 and earlier.
+    """
 
     service: str
     time: Duration
     plus_minus: float
     phases: tuple[tuple[str, float], ...]
+    expected_s: float = 0.0
+    excused_s: float = 0.0
+
+    @property
+    def counted_s(self) -> float:
+        """The downtime that counts against the failover budget."""
+        return max(self.time.seconds - self.expected_s - self.excused_s, 0.0)
 
 
 @dataclass(frozen=True, slots=True)
@@ -169,6 +184,18 @@ class Figures:
     feature: str = ""
     gate_verdict: str = Verdict.PASS
     era: str = ""
+
+    @property
+    def counted_s(self) -> float:
+        """The most downtime of an incident that counts against the budget."""
+        return max((incident.counted_s for incident in self.incidents), default=self.downtime_s)
+
+    @property
+    def uncounted_text(self) -> str:
+        """The parts of ``downtime_s`` that do not count against the budget, such as "62.00 s expected", or ""."""
+        if not self.incidents:
+            return ""
+        return uncounted_text(self.incidents[-1].expected_s, self.incidents[-1].excused_s)
 
     def of_service(self, service: str) -> Figures:
         """Return the figures of ``service`` alone."""
@@ -314,6 +341,10 @@ def record_run(db: sqlite3.Connection, folder: Path | str, build: Mapping[str, s
             for number, incident in enumerate(verdict["incidents"])
             if _is_failover(incident, verdict["verdict"])
         ]
+        uncounted = [
+            (number, _seconds(incident.get("expected_s", 0)), _seconds(incident.get("excused_s", 0)))
+            for number, incident in enumerate(verdict["incidents"])
+        ]
         timings = (incident[1:4] for incident in incidents)
         service, downtime_s, plus_minus = max(timings, key=lambda timing: timing[1], default=("", 0.0, 0.0))
         row = (
@@ -349,6 +380,7 @@ def record_run(db: sqlite3.Connection, folder: Path | str, build: Mapping[str, s
     db.executemany(
         "INSERT INTO outage VALUES (?, ?, ?, ?, ?, ?, ?)", [(inserted.lastrowid, *incident) for incident in incidents]
     )
+    db.executemany("INSERT INTO uncounted VALUES (?, ?, ?, ?)", [(inserted.lastrowid, *each) for each in uncounted])
     db.execute("INSERT INTO build VALUES (?, ?, ?, ?)", (inserted.lastrowid, *build_row))
     settings = _settings(topology)
     key = topology_series_key(topology)
@@ -466,14 +498,18 @@ def runs(db: sqlite3.Connection) -> list[Figures]:
 
 def _runs(db: sqlite3.Connection) -> list[Figures]:
     incidents = defaultdict(list)
-    rows = db.execute("SELECT run, service, seconds, finished, plus_minus, phases FROM outage ORDER BY run, seconds")
-    for run, service, downtime_s, finished, plus_minus, raw in rows:
+    rows = db.execute(
+        "SELECT run, service, seconds, finished, plus_minus, phases, ifnull(expected, 0), ifnull(excused, 0) "
+        "FROM outage LEFT JOIN uncounted USING (run, number) ORDER BY run, seconds"
+    )
+    for run, service, downtime_s, finished, plus_minus, raw, expected_s, excused_s in rows:
         try:
             phases = tuple((name, seconds) for name, seconds, _ in json.loads(raw))
         except (ValueError, TypeError) as error:
             folder = db.execute("SELECT folder FROM run WHERE id = ?", (run,)).fetchone()[0]
             raise ValueError(f"the phases of {folder} (row {run} of the table run): {error}") from error
-        incidents[run].append(IncidentFigures(service, Duration(downtime_s, bool(finished)), plus_minus, phases))
+        time = Duration(downtime_s, bool(finished))
+        incidents[run].append(IncidentFigures(service, time, plus_minus, phases, float(expected_s), float(excused_s)))
     settings = {
         key: {name: str(text) for name, text in json.loads(raw).items()}
         for key, raw in db.execute("SELECT topology_key, settings FROM settings")

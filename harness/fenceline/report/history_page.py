@@ -8,10 +8,11 @@ from functools import partial
 from pathlib import Path
 from urllib.parse import quote
 
+from fenceline.report.builds import seconds_text
 from fenceline.report.drawing.trend_plots import phases_svg, plot_svg, sparkline_svg
 from fenceline.report.history import Figures, versions_text
 from fenceline.report.old_reports import mark_as_masked
-from fenceline.report.overview import COLUMNS, RECENT_BUILDS, overview, seconds_text
+from fenceline.report.overview import COLUMNS, RECENT_BUILDS, overview
 from fenceline.report.pages import render
 
 

@@ -11,7 +11,7 @@ from pathlib import Path
 from fenceline.core.places import documentation
 from fenceline.core.terminal import printable
 from fenceline.model.verdict import Verdict
-from fenceline.report.builds import Build, Point, builds_of, comparable_points, points_of
+from fenceline.report.builds import Build, Point, builds_of, comparable_points, points_of, seconds_text
 from fenceline.report.changes import topology_changes
 from fenceline.report.history import Figures, RunKind, Series, failover_times
 from fenceline.report.history_migration import ERAS
@@ -109,8 +109,8 @@ class Row:
 
     @property
     def share(self) -> float | None:
-        """The downtime divided by the budget. It includes exempt time, so a run can pass with more than 1."""
-        return self.downtime.seconds / self.budget_s if self.downtime and self.budget_s else None
+        """The downtime that counts, divided by the budget. A run of Fenceline 2.0 could pass with more than 1."""
+        return self.latest.counted_s / self.budget_s if self.downtime and self.budget_s else None
 
     @property
     def previous(self) -> Duration | None:
@@ -166,7 +166,7 @@ class Row:
         texts = (
             self.title,
             f"{result}, slower" if self.regression else result,
-            seconds_text(self.downtime),
+            self.latest.downtime_text,
             f"{self.budget_s:g} s" if self.budget_s else _NO_VALUE,
             _NO_VALUE if self.share is None else f"{bound}{100 * self.share:.0f} %",
             self._change_text(bound),
@@ -222,15 +222,17 @@ class Overview:
             parts.append(f"in {down} the service was still down when the run ended")
         elif measured := [row for row in current if row.share and row.kind is RunKind.SCENARIO]:
             highest = max(measured, key=lambda row: row.share or 0.0)
-            cells = highest.cells
-            parts.append(
-                f"the highest use of a downtime budget is {cells['Used']} ({cells['Downtime']} of {cells['Budget']})"
-            )
+            cells, counted = highest.cells, f"{highest.latest.counted_s:.2f} s"
+            parts.append(f"the highest use of a downtime budget is {cells['Used']} ({counted} of {cells['Budget']})")
             is_late = any(run.verdict != Verdict.PASS and "budget" in run.reason for run in highest.latest.runs)
             if (highest.share or 0.0) > 1 and not is_late:
                 includes = "includes" if highest.verdict is Verdict.PASS else "may include"
                 parts[-1] += f", which {includes} time to which that budget does not apply"
+            plain = (row for row in current if row.kind is RunKind.SCENARIO)
+            incidents = [incident for row in plain for run in row.latest.runs for incident in run.incidents]
             left_out = {
+                "expected outages": any(incident.expected_s for incident in incidents),
+                "time that was not judged": any(incident.excused_s for incident in incidents),
                 "chaos": bool(chaos),
                 "seeded defects": any(row.kind is RunKind.SEEDED_DEFECT for row in current),
                 "earlier builds": bool(missing),
@@ -312,11 +314,6 @@ def overview(runs: Sequence[Figures], only: Iterable[Path | str] | None = None) 
         row = _row(series, where, own, builds)
         rows.append(replace(row, is_current=only is not None or row.latest.build >= latest))
     return Overview(tuple(sorted(sorted(rows, key=lambda row: row.title), key=_severity, reverse=True)))
-
-
-def seconds_text(time: Duration | None) -> str:
-    """Format a downtime with its unit, or a dash if none was measured."""
-    return f"{time.text()} s" if time else _NO_VALUE
 
 
 def _last_downtime(points: Sequence[Point]) -> Duration | None:

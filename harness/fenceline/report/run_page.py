@@ -18,6 +18,7 @@ from fenceline.diagnosis.run_record import RunRecord, load_run_record
 from fenceline.model.log_format import LEVELS
 from fenceline.model.topology import Topology
 from fenceline.model.verdict import Verdict
+from fenceline.report.availability import availability_text
 from fenceline.report.drawing import lanes
 from fenceline.report.explanation.account import explain
 from fenceline.report.explanation.commands import next_commands
@@ -96,6 +97,7 @@ def _summary(run: RunRecord) -> list[str]:
     parts = [
         reason if judgement.verdict is Verdict.PASS else judgement.caveat,
         *data_loss_texts(judgement),
+        availability_text(judgement),
         redundancy_text(judgement),
     ]
     return list(filter(None, parts))

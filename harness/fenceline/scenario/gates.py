@@ -28,7 +28,10 @@ _TAG, _OPTION = r"p([1-9]\d?)\((\d+(?:\.\d+)?)s\)", r"p([1-9]\d?)=(\d+(?:\.\d+)?
 
 @dataclass(frozen=True, order=True)
 class Gate:
-    """The ``percent``-th percentile of the failover time may be at most ``limit_s``."""
+    """The ``percent``-th percentile of the failover time may be at most ``limit_s``.
+
+    Downtime that is expected or not judged does not count, just as for the failover budget.
+    """
 
     percent: int
     limit_s: float
@@ -47,8 +50,14 @@ class Gate:
         """The fewest runs of which one is expected to be above the percentile: 20 for p95."""
         return math.ceil(100 / (100 - self.percent))
 
-    def check(self, times: list[Duration], unmeasured: int) -> tuple[Verdict, str]:
-        """Return the gate's verdict, and why. ``unmeasured`` further runs failed without a failover time."""
+    def check(self, times: list[Duration], counted: list[Duration], unmeasured: int) -> tuple[Verdict, str]:
+        """Return the gate's verdict, and why.
+
+        Args:
+            times: The failover time of each run.
+            counted: The same without the downtime that was expected or not judged.
+            unmeasured: The number of further runs that failed without a failover time.
+        """
         name = f"p{self.percent} of {len(times)} runs"
         if unmeasured:
             return (
@@ -57,8 +66,11 @@ class Gate:
             )
         if len(times) < self.min_runs:
             return Verdict.UNKNOWN, f"UNKNOWN: {name} says nothing; it needs {self.min_runs}"
-        measured = duration_percentile(times, self.percent / 100)
+        whole = duration_percentile(times, self.percent / 100)
+        measured = duration_percentile(counted, self.percent / 100)
         text = f"{name} is {measured.text()} s, and may be at most {self.limit_s:g} s"
+        if whole != measured:
+            text += f"; with the downtime that was expected or not judged, it is {whole.text()} s"
         if unfinished := sum(not time.is_over for time in times):
             text = f"the service never came back in {unfinished} of {len(times)} runs; {text}"
         is_met = measured.seconds <= self.limit_s and not unfinished
@@ -93,6 +105,7 @@ class GateChecker:
 
     def __init__(self) -> None:
         self._times: dict[tuple[str, Gate], list[Duration]] = defaultdict(list)
+        self._counted: dict[tuple[str, Gate], list[Duration]] = defaultdict(list)
         self._unmeasured: dict[tuple[str, Gate], int] = defaultdict(int)
         self._lines: list[str] = []
         self._last_runs: dict[str, Path] = {}
@@ -115,10 +128,13 @@ class GateChecker:
         has_not_run = report.skipped and not hasattr(report, "wasxfail")
         if has_not_run or not (report.when == "call" or (report.when == "setup" and report.failed)):
             return
-        time = run_failover_time([time for _, time in reported_failover_times(report)], report.passed)
+        reported = reported_failover_times(report)
+        time = run_failover_time([whole for whole, _ in reported], report.passed)
+        counted = run_failover_time([part for _, part in reported], report.passed)
         for gate in gates:
             key = without_repetition(report.nodeid), gate
             self._times[key] += [time] if time else []
+            self._counted[key] += [counted] if counted else []
             self._unmeasured[key] += time is None
 
     @pytest.hookimpl(wrapper=True)
@@ -126,7 +142,7 @@ class GateChecker:
         """Report the gates after the last scenario."""
         result = yield
         for (test, gate), times in sorted(self._times.items()):
-            verdict, text = gate.check(times, self._unmeasured[test, gate])
+            verdict, text = gate.check(times, self._counted[test, gate], self._unmeasured[test, gate])
             if verdict is Verdict.PASS:  # pytest reports the others as failures
                 self._lines.append(f"{test}: {text}")
             elif test in self._last_runs:

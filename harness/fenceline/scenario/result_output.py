@@ -17,6 +17,7 @@ from fenceline.core.build import build_facts
 from fenceline.core.errors import CheckFailed, FencelineError, RunStopped
 from fenceline.core.terminal import printable, printable_stream
 from fenceline.model.verdict import Judgement, Verdict, time_scale_text
+from fenceline.report.availability import availability_text
 from fenceline.report.stats import Duration, run_failover_time
 from fenceline.scenario.names import example_row
 from fenceline.scenario.options import option
@@ -26,7 +27,8 @@ if TYPE_CHECKING:
 
     from fenceline.scenario.context import ScenarioContext
 
-#: The test property that carries (test id, title, seconds, is over) of a run, also from an xdist worker.
+#: The test property that carries (test id, title, seconds, is over, seconds that count against the budget) of a run,
+#: also from an xdist worker.
 FAILOVER_PROPERTY = "fenceline_failover_time"
 FAILURE_TEXT = pytest.StashKey[str]()  # why the scenario did not pass
 
@@ -86,7 +88,7 @@ def report_result(item: pytest.Item, context: ScenarioContext, judgement: Judgem
     from fenceline.report.tables import conditions_text, downtime_text, exemptions_text, redundancy_text, unwrapped
 
     folder, progress = context.run.folder, context.pool.progress
-    texts = () if failed else (downtime_text, exemptions_text, redundancy_text, conditions_text)
+    texts = () if failed else (downtime_text, availability_text, exemptions_text, redundancy_text, conditions_text)
     details = [text(judgement) for text in texts]
     reason = "" if failed else f": {judgement.reason}"  # pytest's report of the failure has it
     lines = [unwrapped(f"verdict {judgement.verdict}{reason}"), *details, f"run folder: {folder}"]
@@ -124,6 +126,8 @@ def _result_line(item: pytest.Item, context: ScenarioContext, judgement: Judgeme
     if (worst := worst_failover(judgement)) and worst.service in services:
         downtime += f", budget {services[worst.service].failover_budget:g} s"
     parts = [downtime, *data_loss_texts(judgement), *([judgement.reason] if judgement.is_qualified else [])]
+    if availability := availability_text(judgement):
+        parts.append(availability)
     return f"{judgement.verdict} {_title(item, context)}: {'; '.join(parts)}"
 
 
@@ -146,10 +150,10 @@ def show_failure_text(item: pytest.Item, report: pytest.TestReport, error: BaseE
         report.sections.append(("fenceline", text))
 
 
-def reported_failover_times(report: pytest.TestReport) -> list[tuple[tuple[str, str], Duration]]:
-    """Return ((test id, title), failover time) for each run in ``report`` that measured one."""
+def reported_failover_times(report: pytest.TestReport) -> list[tuple[Duration, Duration]]:
+    """Return (failover time, the time that counts against the budget) for each run in ``report`` that has one."""
     values = [cast(tuple[Any, ...], value) for name, value in report.user_properties if name == FAILOVER_PROPERTY]
-    return [((test, title), Duration(*time)) for test, title, *time in values]
+    return [(Duration(seconds, is_over), Duration(counted_s, is_over)) for _, _, seconds, is_over, counted_s in values]
 
 
 def _record_measurements(item: pytest.Item, context: ScenarioContext, judgement: Judgement) -> None:
@@ -157,7 +161,9 @@ def _record_measurements(item: pytest.Item, context: ScenarioContext, judgement:
     from fenceline.report.tables import failover_durations
 
     if time := run_failover_time(failover_durations(judgement), judgement.verdict is Verdict.PASS):
-        item.user_properties.append((FAILOVER_PROPERTY, (item.nodeid.partition("[")[0], _title(item, context), *time)))
+        counted_s = max((incident.counted_s for incident in judgement.failovers), default=0.0)
+        value = item.nodeid.partition("[")[0], _title(item, context), *time, counted_s
+        item.user_properties.append((FAILOVER_PROPERTY, value))
     record_in_history(item.config, context.run.folder, context.pool.progress.notice)
 
 

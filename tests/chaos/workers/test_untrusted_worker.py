@@ -150,6 +150,19 @@ def test_a_malformed_outcome_is_broken(text, tmp_path):
     assert checked_outcome(text, tmp_path).verdict is Verdict.BROKEN
 
 
+@pytest.mark.parametrize(
+    ("seconds", "unjudged_s"), [(60, 61), (60, -1), (1e99, 1), (60, float("nan")), (60, "<b>"), (None, 0)]
+)
+def test_an_impossible_availability_is_malformed(seconds, unjudged_s, tmp_path):
+    text = outcome(availability={"seconds": seconds, "unjudged_s": unjudged_s})
+    assert checked_outcome(text, tmp_path).verdict is Verdict.BROKEN
+
+
+def test_the_availability_of_a_worker_is_kept(tmp_path):
+    text = outcome(availability={"seconds": 60, "unjudged_s": 6})
+    assert checked_outcome(text, tmp_path).result_text.endswith("90 % of 60.0 s, and not for 6.0 s")
+
+
 def test_a_well_formed_failure_is_kept(tmp_path):
     assert checked_outcome(failure(), tmp_path).findings[0].faults == ("hang node=active",)
 

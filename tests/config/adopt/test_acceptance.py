@@ -45,12 +45,15 @@ def test_report_has_summary_scenarios_and_diagnostics(project):
     assert not report.accepted  # The configuration has a problem.
 
 
-def test_expected_outage_is_marked_as_expected(project):
+def test_expected_outage_is_marked_as_expected(project, monkeypatch):
     base = project / "reports" / "a"
-    log = sample.heartbeat_cut()
-    expect = Event(log[0].t_ns + 1, "scenario", None, "expect", {"outage": "web", "why": "no node has power"})
-    run_folder(base, "All nodes lose their power", [log[0], expect, *log[1:]])
-    assert ", as expected" in acceptance.write_report(project, base, expected=1).page.read_text()
+    incident = replace(sample.web_incident(), seconds=80.0, expected_s=62.0)
+    judgement = replace(sample.passed(), incidents=(incident,))
+    monkeypatch.setattr("fenceline.report.acceptance.judge", lambda events, _: judgement)
+    run_folder(base, "All nodes lose their power")
+    report = acceptance.write_report(project, base, expected=1)
+    assert re.search(r"80\.00 ± [\d.]+, of which 62\.00 s expected", report.page.read_text())
+    assert "was 18.0 s, not counting expected outages." in report.summary
 
 
 @pytest.mark.integration
@@ -84,8 +87,8 @@ def test_a_project_without_runs_is_not_accepted(project):
     assert report.summary == "No scenario was run on the cluster pair. Its configuration has 1 error."
 
 
-def row(verdict, outage=None, name="The node hangs", expected=False):
-    return Row(name, verdict, "because", outage, expected=expected)
+def row(verdict, outage=None, name="The node hangs", expected_s=0.0):
+    return Row(name, verdict, "because", outage, expected_s=expected_s, counted_s=(outage or 0.0) - expected_s)
 
 
 def adoption(errors=0, **changes):
@@ -107,7 +110,12 @@ def adoption(errors=0, **changes):
         ([row(Verdict.PASS, 12.3)], 1, adoption(is_budget_explicit=True), "scenarios within the required 45 s."),
         ([row(Verdict.PASS)], 1, adoption(), "No client of the cluster pair saw an outage."),
         ([row(Verdict.INVALID)], 1, adoption(), "a scenario that ended early may have caused one."),
-        ([row(Verdict.PASS, 12.3), row(Verdict.PASS, 207.5, expected=True)], 2, adoption(), "was 12.3 s."),
+        (
+            [row(Verdict.PASS, 12.3), row(Verdict.PASS, 207.5, expected_s=200)],
+            2,
+            adoption(),
+            "was 12.3 s, not counting",
+        ),
         (
             [row(Verdict.PASS), row(Verdict.FAIL)],
             2,

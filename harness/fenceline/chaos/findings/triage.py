@@ -212,7 +212,8 @@ class Triage:
             schedule = parse_schedule(parse_yaml(episode.schedule), "campaign")
             if schedule.profile == BASIC and (topology := self._topology(schedule)):
                 budget_s = min(service.failover_budget for service in topology.services.values())
-                if any(_NEAR_MISS * budget_s < each.seconds <= budget_s for each in episode.outcome.failovers):
+                counted_s = episode.outcome.counted_s or [each.seconds for each in episode.outcome.failovers]
+                if any(_NEAR_MISS * budget_s < seconds <= budget_s for seconds in counted_s):
                     misses.append((episode, schedule))
         return misses
 

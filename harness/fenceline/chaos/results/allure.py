@@ -40,8 +40,11 @@ def write_allure(summary: CampaignSummary, results: Path) -> None:
     for path, result in earlier.items():
         if {"name": _CAMPAIGN_LABEL, "value": summary.name} in result.get("labels", ()):  # it was resumed
             path.unlink()
+    availability = summary.availability_text
     causes = (_cause_result(summary, cause, results) for cause in summary.causes)
     for test in (*causes, *(_result(summary, episode, results) for episode in summary.episodes)):
+        if availability:  # Allure has no result for a campaign as a whole
+            test.description = f"In the whole campaign, {availability}."
         logger.report_result(test)
         supersede(earlier, test.historyId, test.start)
     if summary.inconclusive_reason:

@@ -22,6 +22,7 @@ from fenceline.chaos.history import KnownFinding
 from fenceline.core.terminal import printable
 from fenceline.model.documents import parse_yaml
 from fenceline.model.verdict import Verdict
+from fenceline.report.availability import Availability
 
 #: Exit statuses of a campaign.
 NOTHING_NEW, NEW_FINDING, INCONCLUSIVE = 0, 1, 3
@@ -215,7 +216,7 @@ class CampaignSummary:
             if any(each.number == episode.number for finding in cause.findings for each in finding.case.episodes)
         )
         status = EpisodeStatus.PASSED if outcome.verdict is Verdict.PASS else EpisodeStatus.SKIPPED
-        return status, f"verdict {outcome.verdict}: {outcome.reason}{causes}"
+        return status, f"verdict {outcome.verdict}: {outcome.result_text}{causes}"
 
     @property
     def counts(self) -> Counter[Verdict]:
@@ -229,6 +230,18 @@ class CampaignSummary:
         if unfinished := len(self.episodes) - self.counts.total():
             parts.append(f"{unfinished} unfinished")
         return f"{len(self.episodes)} episode{'s' * (len(self.episodes) != 1)}: {', '.join(parts)}"
+
+    @property
+    def availability_text(self) -> str:
+        """For how long availability was not judged in all episodes that record it, or "" if none does."""
+        outcomes = [episode.outcome for episode in self.episodes if episode.outcome]
+        known = [outcome.availability for outcome in outcomes if outcome.availability]
+        if not known:
+            return ""
+        total = Availability(sum(each.seconds for each in known), sum(each.unjudged_s for each in known))
+        if len(known) < len(self.episodes):
+            return f"{total} (in {len(known)} of {len(self.episodes)} episodes)"
+        return str(total)
 
     @property
     def inconclusive_reason(self) -> str | None:
@@ -262,6 +275,8 @@ class CampaignSummary:
         unused = self.baseline.describe_unused(findings, topologies)
         lines += [f"matched nothing: {entry}" for entry in unused]
         lines += self.baseline.describe_inactive()
+        if self.availability_text:
+            lines.append(self.availability_text)
         states = Counter(cause.state for cause in self.causes)
         lines += [self.tally, "causes: " + ", ".join(f"{states[state]} {state}" for state in FindingState)]
         return lines + ([f"inconclusive: {self.inconclusive_reason}"] if self.inconclusive_reason else [])

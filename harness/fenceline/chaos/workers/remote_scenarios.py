@@ -176,7 +176,7 @@ class _Report(BaseModel):
     sections: list[tuple[_Text, _Text]] = []
     duration: _Seconds = 0.0
     wasxfail: _Text | None = None
-    figures: list[tuple[_Text, _Text, _Seconds, bool]] = []
+    figures: list[tuple[_Text, _Text, _Seconds, bool, _Seconds]] = []
 
     def for_item(self, item: pytest.Item) -> pytest.TestReport:
         """Return it as pytest's own report of ``item``."""

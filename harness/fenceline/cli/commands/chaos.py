@@ -282,7 +282,7 @@ def print_outcomes(outcomes: list[Outcome]) -> int:
     from fenceline.model.verdict import Verdict
 
     for outcome in outcomes:
-        print(f"{outcome.verdict:8}{Path(outcome.folder).name}\n        {outcome.reason}")
+        print(f"{outcome.verdict:8}{Path(outcome.folder).name}\n        {outcome.result_text}")
     counts = {verdict: sum(outcome.verdict is verdict for outcome in outcomes) for verdict in Verdict}
     print(
         f"{len(outcomes)} episode{'s' * (len(outcomes) != 1)}: "

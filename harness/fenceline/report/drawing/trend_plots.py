@@ -12,7 +12,7 @@ from fenceline.report.builds import Point
 from fenceline.report.changes import changes_text
 from fenceline.report.drawing import palette
 from fenceline.report.history import Figures
-from fenceline.report.overview import Row, seconds_text
+from fenceline.report.overview import Row
 
 _WIDTH, _HEIGHT = 640, 230
 _MAX_LABELS = 10
@@ -59,13 +59,18 @@ def plot_svg(row: Row, href: Callable[[Figures], str]) -> str:
         len(row.points), 1.1 * max(longest_s, row.budget_s if row.budget_s and row.budget_s < 3 * longest_s else 0)
     )
     parts = [*_grid(row, axes), *_change_marks(row, axes), *_budget(row, axes), *_curve(row, axes)]
-    parts.append(_text(axes.left, 16, "Downtime of each run", "start"))
+    title = "Downtime of each run"
+    if any(run.uncounted_text for point in row.points for run in point.runs):
+        title += "; ○ the part that counts against the budget"
+    parts.append(_text(axes.left, 16, title, "start"))
     for index, point in enumerate(row.points):
         for run in point.runs:
             x, colour = axes.x(index), _colour(row, point)
             low_s, high_s = max(run.downtime_s - run.plus_minus, 0), min(run.downtime_s + run.plus_minus, axes.high_s)
             mark = _line(x, axes.y(low_s), x, axes.y(high_s), colour)
             mark += _marker(Point(point.build, (run,)), axes, index, colour)
+            if run.uncounted_text:
+                mark += f'<circle cx="{x}" cy="{axes.y(run.counted_s)}" r="3" fill="none" stroke="{colour}"/>'
             parts.append(f'<a href="{escape(link)}">{mark}</a>' if (link := href(run)) else mark)
     return _svg(_WIDTH, _HEIGHT, "downtime of each run", parts)
 
@@ -122,7 +127,7 @@ def _marker(point: Point, axes: _Axes, index: int, colour: str) -> str:
         shape = f'<path d="M{x} {y}m-3 -3l6 6m0 -6l-6 6" stroke="{palette.FLAG}" stroke-width="2"/>'
     else:
         shape = f'<circle cx="{x}" cy="{y}" r="3" fill="{colour}"/>'
-    return f"<g><title>{escape(str(point.build))}: {point.verdict}, {seconds_text(point.downtime)}</title>{shape}</g>"
+    return f"<g><title>{escape(str(point.build))}: {point.verdict}, {point.downtime_text}</title>{shape}</g>"
 
 
 def _change_marks(row: Row, axes: _Axes) -> Iterator[str]:

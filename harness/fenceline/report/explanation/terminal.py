@@ -10,6 +10,7 @@ from fenceline.diagnosis.opening import is_near_budget
 from fenceline.diagnosis.result_text import lead_text
 from fenceline.diagnosis.run_record import RunRecord
 from fenceline.model.verdict import Judgement, Verdict
+from fenceline.report.availability import availability_text
 from fenceline.report.explanation.account import Account, explain
 from fenceline.report.explanation.commands import next_commands
 from fenceline.report.tables import (
@@ -30,9 +31,10 @@ def failure_text(run: RunRecord) -> str:
     opening = "\n".join(map(unwrapped, opening_of(run, account)))
     # The other checks of a cluster that never started only repeat that, as an outage and as moves without a fault.
     has_details = run.history.is_ready or judgement.verdict not in (Verdict.INVALID, Verdict.BROKEN)
+    figures = (text(judgement) for text in (downtime_text, availability_text, exemptions_text, conditions_text))
     details = [
         results_table_text(_without_repetitions(judgement, opening)),
-        "\n".join(filter(None, (downtime_text(judgement), exemptions_text(judgement), conditions_text(judgement)))),
+        "\n".join(filter(None, figures)),
     ]
     parts = [
         f"{judgement.verdict}: {opening}",

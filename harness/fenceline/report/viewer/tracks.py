@@ -8,7 +8,7 @@ from itertools import cycle, groupby
 
 from fenceline.diagnosis.links import timed_decisions
 from fenceline.diagnosis.merged_log import filled
-from fenceline.diagnosis.result_text import outage_text, violation_text, violations
+from fenceline.diagnosis.result_text import outage_text, uncounted_text, violation_text, violations
 from fenceline.diagnosis.run_record import RunRecord
 from fenceline.judge.timeline.intervals import Span, to_ns
 from fenceline.judge.timeline.registers import describe_operation
@@ -218,6 +218,8 @@ def _downtime_bars(run: RunRecord, service: str) -> Iterator[Bar]:
         if span.seconds - incident.seconds > _SHOWN_S:  # some requests succeeded meanwhile
             short = f"{short} of {span.seconds:.1f} s"
             label += f", spread over {span.seconds:.1f} s"
+        if uncounted := uncounted_text(incident.expected_s, incident.excused_s):
+            label += f", of which {uncounted}"
         label += f", budget {run.history.topology.services[service].failover_budget:g} s"
         yield Bar(span.start_ns, span.end_ns, label, _BAD, outage_text(incident), short)
 
