@@ -26,7 +26,7 @@ from fenceline.model.event import (
 from fenceline.model.verdict import Harm
 from fenceline.scenario.context import ScenarioContext
 from fenceline.scenario.step_requirements import detects, needs
-from fenceline.scenario.watcher import await_recovery
+from fenceline.scenario.watcher import Watcher, await_recovery
 from fenceline.stacks.capabilities import FENCER
 from fenceline.stacks.state import ClusterState
 
@@ -149,8 +149,11 @@ def _expect_stopped(context: ScenarioContext, service: str, node: str | None, wi
 
     if ownership_keys(context.cluster.topology, service):
         Scenario(context).expect("stopped", service=service, node=node, within_s=within_s)
-    else:  # no guest agent can observe its resources
-        Scenario(context).expect_state(problem, f"{service} stopped on {node or 'all nodes'}", within_s=within_s)
+    elif node:  # no guest agent can observe its resources
+        Scenario(context).expect_state(problem, f"{service} stopped on {node}", within_s=within_s)
+    else:
+        arguments = {"what": f"{service} stopped on all nodes", "service": service}
+        Watcher(context, "sampled stop", within_s, arguments).sampling(problem).run()
 
 
 @then(phrase(r"<node> rejoins within <seconds>"))

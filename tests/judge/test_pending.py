@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 from fenceline.judge.pending import PendingItem, detection_s, may_change_pending, pending_items
-from fenceline.judge.timeline.causes import COMMAND
+from fenceline.judge.timeline.fault_records import COMMAND
 from fenceline.judge.timeline.history import History
 from fenceline.model.event import DECISION_SOURCE
 from fenceline.model.impact import Impact

@@ -436,5 +436,5 @@ class Scenario:
 
     @_step("given")
     def declare_outage(self, why: str, *, service: str | None = None) -> None:
-        """Exempt all outages of the service from the first fault to the end of the test. The verdict says so."""
+        """Expect the service to be down until its faults are healed. From then on, its failover budget applies."""
         self._context.run.log.add(Declaration(outage=self._service(service), why=why))

@@ -17,6 +17,7 @@ from collections.abc import Callable, Sequence
 from dataclasses import replace
 from pathlib import Path
 
+from fenceline.chaos.core_healing import heal_down_to_core
 from fenceline.chaos.executor import ScheduleExecutor
 from fenceline.chaos.findings.incidents import findings_of
 from fenceline.chaos.history import ChaosHistory
@@ -40,6 +41,7 @@ from fenceline.judge.timeline.intervals import Span
 from fenceline.judge.timeline.resources import all_resource_keys, describe_start
 from fenceline.judge.verdict import load_run
 from fenceline.model.event import (
+    CoreHealing,
     EpisodeAction,
     EpisodeEnd,
     Event,
@@ -201,6 +203,7 @@ class EpisodeRunner:
                 context.run = run
                 self.pool.resume(run, topology)
             (executor or self._bring_up(context, schedule)).run()
+            heal_down_to_core(context.cluster)
         except FencelineError as problem:
             error = problem
         except BaseException as problem:
@@ -322,7 +325,7 @@ def _starved_s(history: History) -> float:
 def last_failover(incidents: Sequence[Incident], events: Sequence[Event]) -> Failover | None:
     """Return the worst of the ``incidents`` that were not over when the last action among ``events`` began."""
     since_ns = max((action.t_ns for action in events_of(EpisodeAction, events)), default=0)
-    healing_ns = min((healing.t_ns for healing in events_of(Healing, events)), default=math.inf)
+    healing_ns = min((event.t_ns for event in events if isinstance(event, CoreHealing | Healing)), default=math.inf)
     failovers = [
         Failover(
             incident.seconds,

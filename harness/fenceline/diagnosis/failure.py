@@ -17,8 +17,8 @@ from fenceline.diagnosis.run_record import RunRecord
 from fenceline.judge.expectations.decision import outcomes
 from fenceline.judge.expectations.predicates import PREDICATES, Mode
 from fenceline.judge.registry import INVARIANTS
-from fenceline.judge.timeline.causes import COMMAND, causes_of
-from fenceline.judge.timeline.fault_records import FaultRecord, fault_records
+from fenceline.judge.timeline.causes import causes_of
+from fenceline.judge.timeline.fault_records import COMMAND, FaultRecord, fault_records
 from fenceline.judge.timeline.history import History, first, first_ns
 from fenceline.judge.timeline.intervals import FOREVER, IntervalSet, Span
 from fenceline.judge.timeline.resources import ownership_keys

@@ -76,9 +76,9 @@ def judge_objective(
 
 @dataclass(frozen=True)
 class TimeLimit:
-    """A limit of ``seconds`` from ``start_ns`` on. The times of ``exemptions`` do not count.
+    """A limit of ``seconds`` from ``start_ns`` on. The times of observed ``exemptions`` do not count.
 
-    An excess of up to ``undecided_s`` is UNKNOWN, because a fault may have caused it unobserved.
+    An excess is UNKNOWN if the other exemptions and ``undecided_s`` cover it: a fault may have caused it unobserved.
     """
 
     start_ns: int
@@ -89,7 +89,8 @@ class TimeLimit:
     @property
     def due_ns(self) -> int:
         """When the time is up."""
-        return exempt_times(self.exemptions).complement().elapsed_ns(self.start_ns, to_ns(self.seconds))
+        observed = exempt_times(use for use in self.exemptions if use.is_observed)
+        return observed.complement().elapsed_ns(self.start_ns, to_ns(self.seconds))
 
     @property
     def certain_ns(self) -> int:
@@ -120,8 +121,8 @@ class Tally:
         self._uses: dict[ExemptionUse, None] = {}
 
     def use(self, uses: Iterable[ExemptionUse]) -> bool:
-        """Record that the check relied on ``uses``, and return whether there were any."""
-        new = dict.fromkeys(uses)
+        """Record that the check relied on the observed ``uses``, and return whether there were any."""
+        new = dict.fromkeys(use for use in uses if use.is_observed)
         self._uses |= new
         return bool(new)
 
@@ -134,9 +135,19 @@ class Tally:
         unless: Iterable[ExemptionUse] = (),
         **fields: Unpack[ProblemFields],
     ) -> None:
-        """Record a problem at a moment in ns or over a span. If ``unless`` has exemptions, record the first instead."""
-        if verdict is Verdict.PASS or self.use(islice(unless, 1)):
+        """Record a problem at a moment in ns or over a span.
+
+        If ``unless`` has an observed exemption, record that instead. One that is only declared makes it UNKNOWN.
+        """
+        if verdict is Verdict.PASS:
             return
+        for use in unless:
+            if use.is_observed:
+                self.use([use])
+                return
+            if verdict is Verdict.FAIL:
+                verdict = Verdict.UNKNOWN
+                reason += f"; {use.detail} may excuse that, but the log does not show it ({use.name})"
         start_ns, end_ns = (when.start_ns, when.end_ns) if isinstance(when, Span) else (when, when)
         if not self.use(use for use in self._standing if use.start_ns <= start_ns <= use.end_ns):
             self._problems.append((verdict, Problem(start_ns, end_ns, reason, **fields), events))
@@ -181,8 +192,10 @@ class Tally:
         **fields: Unpack[ProblemFields],
     ) -> Verdict:
         """Record a problem if ``end_ns`` is past ``limit``, and return the verdict."""
-        counted = IntervalSet([Span(limit.start_ns, end_ns)]) - exempt_times(limit.exemptions)
-        verdict, remark = judge_duration(history, list(counted), limit.seconds, error_s, limit.undecided_s)
+        observed = exempt_times(use for use in limit.exemptions if use.is_observed)
+        counted = IntervalSet([Span(limit.start_ns, end_ns)]) - observed
+        undecided_s = limit.undecided_s + (counted & exempt_times(limit.exemptions)).seconds
+        verdict, remark = judge_duration(history, list(counted), limit.seconds, error_s, undecided_s)
         self.add(verdict, Span(limit.start_ns, end_ns), reason + remark, *events, **fields)
         return verdict
 

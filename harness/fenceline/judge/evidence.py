@@ -17,7 +17,7 @@ from fenceline.judge.invariants.clean_stop import ignored_commands
 from fenceline.judge.invariants.healthy_cluster import healthy_cluster_fences_nobody
 from fenceline.judge.registry import INVARIANTS, all_invariants
 from fenceline.judge.timeline.causes import causes_of
-from fenceline.judge.timeline.fault_records import fault_records, is_running_its_course
+from fenceline.judge.timeline.fault_records import fault_records
 from fenceline.judge.timeline.fencings import fencing_events
 from fenceline.judge.timeline.history import History, first
 from fenceline.judge.timeline.host_load import computations, hidden_stalls, starvation_remark
@@ -34,6 +34,7 @@ from fenceline.model.event import (
     PoweredOff,
     Ready,
     Request,
+    Settled,
     Stall,
     Thinned,
     is_self_shutdown,
@@ -90,6 +91,7 @@ def check_evidence(history: History) -> CheckResult:
         judge(history, tally)
     judge_ended_faults(history, tally)
     _judge_computing(history, tally)
+    _judge_settling(history, tally)
     replies = len(history.of(Request, kind=DIRECT))
     return tally.result(f"{len(history.events)} events, including {replies} replies to clients")
 
@@ -137,7 +139,7 @@ def _judge_faults(history: History, tally: Tally) -> None:
     ignored = [record for record, _ in ignored_commands(history)]  # "stack stops on request" reports these
     for record in fault_records(history):
         if record.confirmed_ns is not None and record.unconfirmed is None:
-            if is_running_its_course(history, record) and record.scheduled_end_ns > history.end_ns:
+            if record.is_running_its_course:
                 until = history.at(record.scheduled_end_ns)
                 reason = f"the log ends while {record.title} is still active; it lasts until {until}"
                 tally.add(Verdict.UNKNOWN, history.end_ns, reason, record.begin)
@@ -257,6 +259,18 @@ def _judge_computing(history: History, tally: Tally) -> None:
         if stall_s > service.failover_budget:
             reason = f"{name} may have stalled for {stall_s:.1f} s of computing that the simulation left out: {advice}"
             tally.add(Verdict.UNKNOWN, history.end_ns, reason, service=name)
+
+
+def _judge_settling(history: History, tally: Tally) -> None:
+    """Require that the cluster was quiet at the end, unless the scenario expects a defect, such as a fencing loop."""
+    if any(declaration.invariant for declaration in history.of(Declaration)):
+        return
+    for end in history.of(Settled):
+        if end.restless:
+            reason = (
+                f"the cluster was still not quiet after {end.seconds:.0f} s: the run was waiting for {end.restless}"
+            )
+            tally.add(Verdict.UNKNOWN, end.t_ns, reason, end, kind="restless")
 
 
 def _unit_timeouts_s(topology: Topology) -> list[float]:

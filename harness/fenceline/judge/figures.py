@@ -5,6 +5,7 @@ from __future__ import annotations
 from typing import Any
 
 from fenceline.core.clock import SECOND
+from fenceline.judge.exemptions.downtime import availability
 from fenceline.judge.side_clients import endpoint_incidents, routed_incidents
 from fenceline.judge.timeline.fault_records import fault_records
 from fenceline.judge.timeline.fencings import fenced_nodes
@@ -56,6 +57,7 @@ def run_figures(history: History) -> dict[str, Any]:
         "requests_failed": sum(not request.ok for request in requests),
         "requests_slow": sum(request.ok and is_lost(request) for request in requests),
         "redundancy": redundancy(history),
+        **({"availability": judged} if (judged := availability(history)) else {}),
         "routed_outages": [
             {
                 "service": incident.service,

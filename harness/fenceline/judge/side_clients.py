@@ -10,7 +10,7 @@ from dataclasses import replace
 
 from fenceline.core.clock import SECOND
 from fenceline.judge.check_results import Tally, judge_duration
-from fenceline.judge.exemptions.downtime import CountedDowntime, budget_s, counted_downtime
+from fenceline.judge.exemptions.downtime import budget_s, counted_downtime
 from fenceline.judge.timeline.downtime import downtime
 from fenceline.judge.timeline.history import History
 from fenceline.judge.timeline.incidents import incidents, incidents_of
@@ -55,19 +55,15 @@ def shared_times(history: History, service: str) -> IntervalSet:
     return IntervalSet(span.widened(_GRACE_NS, _GRACE_NS) for span in spans)
 
 
-def side_downtime(history: History, incident: Incident) -> CountedDowntime:
-    """Return what counts of ``incident``. Only the time that is exempt for the other clients is subtracted."""
-    others = (counted_downtime(history, other) for other in incidents(history, incident.service))
-    return counted_downtime(history, incident, tuple(use for other in others for use in other.uses))
-
-
 def judge_incident(history: History, tally: Tally, incident: Incident, whom: str) -> None:
     """Add a problem if ``incident`` exceeded the budget, and outlasted that of the other clients. ``whom`` saw it."""
     name, span, allowed_s = incident.service, history.span_of(incident), budget_s(history, incident)
-    counted = side_downtime(history, incident)
+    counted = counted_downtime(history, incident)
     alone_s = (IntervalSet(counted.spans) - shared_times(history, name)).seconds
     tally.use(counted.uses if IntervalSet([span]) - shared_times(history, name) else ())
-    verdict, remark = judge_duration(history, counted.spans, max(allowed_s, counted.seconds - alone_s), counted.error_s)
+    verdict, remark = judge_duration(
+        history, list(counted.spans), max(allowed_s, counted.seconds - alone_s), counted.error_s, counted.undecided_s
+    )
     are_others_served = all(other.end_ns is not None for other in incidents(history, name))
     if verdict is Verdict.PASS and counted.is_growing and are_others_served:
         verdict, remark = Verdict.UNKNOWN, "; the log ends before the deadline"

@@ -11,6 +11,7 @@ from pathlib import Path
 from fenceline.judge.check_results import Tally
 from fenceline.judge.declarations import apply_declarations
 from fenceline.judge.evidence import check_evidence
+from fenceline.judge.exemptions.downtime import with_exempt_parts
 from fenceline.judge.expectations.decision import check_steps
 from fenceline.judge.figures import conditions, run_figures
 from fenceline.judge.registry import INVARIANTS, Check, all_invariants
@@ -62,6 +63,7 @@ def judge_history(history: History) -> Judgement:
     try:
         # The time in which a cluster failed to start is no failover time.
         incidents = with_worse_endpoints(history, all_incidents(history)) if history.is_ready else ()
+        incidents = tuple(with_exempt_parts(history, incident) for incident in incidents)
         figures = run_figures(history)
     except Exception as error:  # noqa: BLE001 - a missing figure must not cost a proven violation
         incidents, figures = (), {}

@@ -1080,11 +1080,19 @@ class ManualStep(NodeEvent):
 
 @event_type("settled", source="scenario")
 class Settled(Event):
-    """No check awaits further evidence. ``after`` is "steps" or "healing"."""
+    """The cluster is quiet, unless the wait for ``restless`` was given up. ``after`` is steps, core or healing."""
 
     seconds: float = 0.0
     waited_for: Sequence[str] = ()
     after: str = ""
+    restless: str = ""
+
+
+@event_type("healing.core", source="scenario")
+class CoreHealing(Event):
+    """Of a generated schedule's remaining faults, only ``faults`` are healed. The cluster must survive the others."""
+
+    faults: Sequence[str] = ()
 
 
 @event_type("healing", source="scenario")

@@ -39,7 +39,7 @@ class Harm(StrEnum):
 class ExemptionUse:
     """A time in which the exemption ``name`` applied to a ``service``, to some ``nodes``, or to the whole cluster.
 
-    ``detail`` says what was observed.
+    ``detail`` says what was observed. Unless it ``is_observed``, only a fault's declaration supports it.
     """
 
     name: str
@@ -48,6 +48,7 @@ class ExemptionUse:
     detail: str = ""
     service: str | None = None
     nodes: tuple[str, ...] = ()
+    is_observed: bool = True
 
     @property
     def seconds(self) -> float:
@@ -87,7 +88,7 @@ class CheckResult:
         evidence: The events that support the verdict.
         exemptions: The exemptions that the check used.
         problems: Every problem with this verdict, in time order. ``reason`` shows only the first few.
-        caveat: What the reader of a PASS must learn first, such as downtime beyond the budget that was exempt.
+        caveat: What the reader of a PASS must learn first, such as an expected outage beyond the budget.
         is_expected_violation: The result is PASS because the scenario expected the violation that occurred.
         is_unobservable: The result is N/A because the run could not collect the evidence for it.
     """

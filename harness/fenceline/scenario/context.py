@@ -14,6 +14,7 @@ from fenceline.cluster.cluster import Cluster
 from fenceline.core.clock import Clock
 from fenceline.core.errors import ClusterError, ClusterSilent, FaultError, FencelineError, Timeout
 from fenceline.judge.invariants.cluster_answers import status_timeout_s
+from fenceline.judge.settling import Until
 from fenceline.machines.protocol import ForksMachines
 from fenceline.model.event import AWAITED, Event, FaultBegin, FaultUnconfirmed, Ready, Recovery, events_of
 from fenceline.model.load import load_with_overrides, stable_name
@@ -23,13 +24,14 @@ from fenceline.model.variation import require_effective_overrides, varied_change
 from fenceline.model.verdict import Judgement
 from fenceline.observe.declared_records import vip_owner
 from fenceline.scenario.anchors import Anchors
-from fenceline.scenario.ending import heal_and_recover, reason_to_skip_recovery, settle
+from fenceline.scenario.ending import heal_and_recover, reason_to_skip_recovery
 from fenceline.scenario.faults import ScenarioFaults
 from fenceline.scenario.injection_points import SweepRange
 from fenceline.scenario.names import SECOND_TOPOLOGY
 from fenceline.scenario.pool import ClusterPool
 from fenceline.scenario.roles import THE_DC, assign_roles, resolve_node
 from fenceline.scenario.run import Run
+from fenceline.scenario.settling import settle
 from fenceline.scenario.step_log import UNDECIDED_ERRORS, StepLog, is_failed_check
 from fenceline.scenario.windows import Windows
 from fenceline.stacks.state import ClusterState
@@ -232,9 +234,7 @@ class ScenarioContext:
         or another error there is nothing to wait for.
         """
         if error is None or is_failed_check(error) or isinstance(error, UNDECIDED_ERRORS):
-            # only the cluster's state shows which member holds a remote connection
-            look = self.record_state if cluster.topology.nodes_with("remote") else None
-            settle(self.run.log, cluster.topology, cluster.progress, look=look)
+            settle(cluster, Until.END)
         self.run.collect_final_evidence(cluster)
         skip_reason = (
             "the scenario ended early"
@@ -249,7 +249,7 @@ class ScenarioContext:
         if is_healthy:
             self.pool.mark_healthy(cluster)
             # a service may stop answering again right after recovery, for example when a node's agents restart
-            settle(self.run.log, cluster.topology, cluster.progress, "healing")
+            settle(cluster, Until.END, "healing")
             # acknowledged writes must also survive the healing
             self.run.read_back(cluster)
 
@@ -357,8 +357,8 @@ class ScenarioContext:
         return FaultError(reason)
 
     def settle(self, only_effects: bool = False, look: Callable[[], object] | None = None) -> None:
-        """Wait as ``fenceline.scenario.ending.settle`` does, and also for the scheduled steps that are due."""
+        """Wait as ``fenceline.scenario.settling.settle`` does, and also for the scheduled steps that are due."""
         while True:
-            settle(self.run.log, self.cluster.topology, self.cluster.progress, look=look, only_effects=only_effects)
+            settle(self.cluster, Until.FAULTS_SHOW if only_effects else Until.NEXT_STEP, look=look)
             if not self.anchors.wait_for_due():
                 return

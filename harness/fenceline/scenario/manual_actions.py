@@ -5,7 +5,8 @@ from __future__ import annotations
 from collections.abc import Iterator
 from contextlib import contextmanager
 
-from fenceline.judge.timeline.causes import COMMAND, causes_of
+from fenceline.judge.timeline.causes import causes_of
+from fenceline.judge.timeline.fault_records import COMMAND
 from fenceline.judge.timeline.history import History
 from fenceline.model.event import FaultBegin, FaultConfirmed, FaultHealed, FaultInjected
 from fenceline.model.impact import Impact

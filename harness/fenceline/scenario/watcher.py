@@ -11,7 +11,6 @@ from fenceline.core.clock import SECOND, paced
 from fenceline.core.errors import ClusterSilent, FaultError, FencelineError, Timeout, Undecided
 from fenceline.judge.expectations.decision import Outcome, decide
 from fenceline.judge.expectations.predicates import PREDICATES, Mode, Watch
-from fenceline.judge.pending import may_change_state
 from fenceline.judge.timeline.history import History
 from fenceline.judge.timeline.intervals import to_ns
 from fenceline.judge.timeline.requests import DIRECT, SLOW_NS, WRITES
@@ -30,11 +29,20 @@ _PAUSE_S = 0.25
 _BACKOFF, _SAMPLE_BACKOFF = 0.15, 0.03
 #: The current write may time out, and so may the next one.
 _RESULT_TIMEOUT_S = 3 * APPEND_TIMEOUT_S
+#: The events that report a change of power, membership or ownership.
+_CHANGES = (
+    *("power.", "bmc.", "scsi.key", "agent.start", "fault.healed"),
+    *("quorum", "mount", "address", "arp.sent", "listen", "leader", "drbd.role", "drbd.disk"),
+)
 #: The phase that all expectations with a deadline are part of.
 _DEADLINES = "all deadlines"
 
 #: Returns what is wrong, or "" if nothing is. It may instead return the event that shows since when all is well.
 Sampler = Callable[[], str | Event]
+
+
+def _is_change(event: Event) -> bool:
+    return event.kind.startswith(_CHANGES)
 
 
 class Watcher:
@@ -187,7 +195,7 @@ class Watcher:
         # The observers are threads of this process, and judging slows them down.
         self._clock.sleep(rest_s := min(pause_s, _PAUSE_S if self._look else _PAUSE_S / 2))
         with contextlib.suppress(Timeout):
-            self._log.wait_for(may_change_state, pause_s - rest_s, "a change", now_ns)
+            self._log.wait_for(_is_change, pause_s - rest_s, "a change", now_ns)
 
     def _close(self) -> tuple[Expectation, Outcome]:
         """Close the window now, and decide once the requests that are under way have ended."""

@@ -6,18 +6,22 @@ from collections import Counter
 from collections.abc import Iterator
 
 from fenceline.impacts.survivability import unfenceable_nodes
-from fenceline.judge.exemptions.availability import CANNOT_FENCE, UNMANAGED
+from fenceline.judge.exemptions.obstacles import FENCING_WAITS, UNMANAGED
 from fenceline.judge.exemptions.registry import Exemption, exempt_times
+from fenceline.judge.exemptions.slowdowns import held_fencing_commands
 from fenceline.judge.timeline.causes import causes_of
-from fenceline.judge.timeline.fault_records import fault_records
+from fenceline.judge.timeline.fault_records import fault_records, faults_during
 from fenceline.judge.timeline.fencings import cut_replies, fencing_events
 from fenceline.judge.timeline.history import History
 from fenceline.judge.timeline.impairment import impairments
 from fenceline.judge.timeline.interruption_causes import monitor_timeout_ns
 from fenceline.judge.timeline.intervals import IntervalSet, Span
 from fenceline.judge.timeline.membership import Loss, cluster_fs_losses, stopped_since_ns, unknown_span
+from fenceline.judge.timeline.obstacles import fencing_times, unmanaged_times
+from fenceline.judge.timeline.operations import fencing_attempts
 from fenceline.judge.timeline.resources import all_resource_keys
 from fenceline.judge.timeline.views import was_member
+from fenceline.model.event import Power, View, is_self_shutdown
 from fenceline.model.verdict import ExemptionUse
 
 FROZEN_FILE_SYSTEM = Exemption(
@@ -66,18 +70,22 @@ def frozen_file_system(history: History, node: str, ns: int, service: str | None
 
 def fencing_postponed(history: History, loss: Loss) -> Iterator[ExemptionUse]:
     """Yield the times after ``loss`` at which the survivor could not fence, or was not supposed to."""
-    for entry in impairments(history, Span(loss.seen.t_ns, history.log_end_ns), confirmed_only=True):
-        impact = entry.impact
+    node, since = loss.lost, Span(loss.seen.t_ns, history.log_end_ns)
+    for entry in impairments(history, since):
+        impact, titles = entry.impact, " and ".join(record.title for record in entry.faults)
         # The fencing of another lost node may come first, and block this one.
-        is_blocked = unfenceable_nodes(history.topology, impact) & {loss.lost, *impact.lost}
-        for exemption, applies in (
-            (CANNOT_FENCE, is_blocked or loss.survivor in impact.unable_to_fence),
-            (UNMANAGED, impact.unmanaged),  # the maintenance of one node does not keep Pacemaker from fencing it
-            (FENCING_NOT_NEEDED, loss.lost in impact.assumed_fenced),
+        if (
+            unfenceable_nodes(history.topology, impact) & {node, *impact.lost}
+            or loss.survivor in impact.unable_to_fence
         ):
-            if applies:
-                titles = " and ".join(record.title for record in entry.faults)
-                yield from exemption.over(history, entry.span, titles, nodes=[loss.lost])
+            yield from FENCING_WAITS.where_seen(history, entry.span, fencing_times(history), titles, node)
+        if impact.unmanaged:  # the maintenance of one node does not keep Pacemaker from fencing it
+            yield from UNMANAGED.where_seen(history, entry.span, unmanaged_times(history), titles, node)
+        if node in impact.assumed_fenced:
+            is_observed = not history.has("unclean") or not fencing_attempts(history, node) & [entry.span]
+            yield from FENCING_NOT_NEEDED.over(history, entry.span, titles, nodes=[node], is_observed=is_observed)
+    for span in held_fencing_commands(history, node, loss.span):
+        yield from FENCING_WAITS.over(history, span, "its fence device was slow", nodes=[node])
 
 
 def fencing_waived(history: History, loss: Loss, until_ns: int) -> Iterator[ExemptionUse]:
@@ -89,17 +97,27 @@ def fencing_waived(history: History, loss: Loss, until_ns: int) -> Iterator[Exem
         record.injected_ns or 0 for record in fault_records(history) if node in record.impact.assumed_fenced
     )
     for detail, applies in (
-        ("it left cleanly", any(node in entry.impact.left for entry in impairments(history, span))),
+        ("it left cleanly", _left_cleanly(history, node, span)),
         ("it was declared fenced", any(ns in Span(last_heard.start_ns, until_ns) for ns in declarations)),
         ("it ran no resources", stack.spares_idle and not any(held.span.touches(last_heard) for held in resources)),
         ("it had been fenced, and left again by itself", _left_after_rejoining(history, loss)),
     ):
         if applies:
             yield from FENCING_NOT_NEEDED.over(history, loss.span, detail, nodes=[node])
-    failing = exempt_times(use for use in fencing_postponed(history, loss) if use.name == CANNOT_FENCE.name) & [span]
+    failing = exempt_times(use for use in fencing_postponed(history, loss) if use.name == FENCING_WAITS.name) & [span]
     if _has_given_up(history, node, failing, span):
         detail = f"fencing had failed for {failing.seconds:.1f} s"
         yield from FENCING_GIVEN_UP.over(history, loss.span, detail, nodes=[node])
+
+
+def _left_cleanly(history: History, node: str, span: Span) -> bool:
+    """Return whether a fault asked ``node`` to leave, and its cluster software or its machine was seen to stop."""
+    for record in faults_during(history, span):
+        since = Span(record.span.start_ns, span.end_ns)
+        has_stopped = any(not view.members for view in history.of(View, node, since))
+        if node in record.impact.left and (has_stopped or any(map(is_self_shutdown, history.of(Power, node, since)))):
+            return True
+    return False
 
 
 def _has_given_up(history: History, node: str, failing: IntervalSet, span: Span) -> bool:

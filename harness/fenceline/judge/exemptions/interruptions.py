@@ -4,15 +4,22 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterator
 
-from fenceline.impacts.survivability import apart_services, coupled_services, has_quorum, required_services
-from fenceline.judge.exemptions.availability import NO_QUORUM, cannot_run
+from fenceline.impacts.survivability import (
+    apart_services,
+    coupled_services,
+    find_obstacle,
+    has_quorum,
+    required_services,
+)
 from fenceline.judge.exemptions.fencing import LOSSY_LINKS, frozen_file_system
+from fenceline.judge.exemptions.obstacles import MACHINES_DOWN, NO_QUORUM, obstacle_exemptions
 from fenceline.judge.exemptions.registry import Exemption
 from fenceline.judge.timeline.causes import causes_of
 from fenceline.judge.timeline.fault_records import FaultRecord, fault_records, faults_during
 from fenceline.judge.timeline.history import History, first
+from fenceline.judge.timeline.impairment import impairments
 from fenceline.judge.timeline.interruption_causes import faults_behind
-from fenceline.judge.timeline.intervals import Edge, Ended, Span, to_ns
+from fenceline.judge.timeline.intervals import Edge, Ended, IntervalSet, Span, to_ns
 from fenceline.judge.timeline.membership import member_losses
 from fenceline.judge.timeline.ownership import (
     Interruption,
@@ -70,7 +77,7 @@ def interruption_exemptions(history: History, interruption: Interruption) -> Ite
         yield from _over(history, GAVE_WAY, interruption, f"{owner} had been paused")
     # An obstacle that began later does not count. Nor does one that had ended when the service arrived on that node.
     since_ns = max(stop_begun_ns(history, interruption) - causes_of(history).reaction_ns, interruption.owned_since_ns)
-    yield from cannot_run(history, name, Span(since_ns, interruption.start_ns + 1))
+    yield from _cannot_run(history, name, Span(since_ns, interruption.start_ns + 1))
     if _lost_quorum(history, interruption):
         yield from _over(history, NO_QUORUM, interruption, f"{owner} had lost quorum")
     for other in _stopped_dependencies(history, interruption):
@@ -82,6 +89,15 @@ def interruption_exemptions(history: History, interruption: Interruption) -> Ite
     yield from frozen_file_system(history, owner, interruption.start_ns, name)
     for title in _lossy_link_faults(history, interruption):
         yield from _over(history, LOSSY_LINKS, interruption, title)
+
+
+def _cannot_run(history: History, service: str, span: Span) -> Iterator[ExemptionUse]:
+    """Yield the exemptions within ``span`` for a service that could not even keep running on its node."""
+    for entry in impairments(history, span):
+        if obstacle := find_obstacle(history.topology, service, entry.impact, stays_in_place=True):
+            uses = obstacle_exemptions(history, service, IntervalSet([entry.span]))
+            yield from (use for use in uses if use.name in (MACHINES_DOWN.name, NO_QUORUM.name))
+            yield from MACHINES_DOWN.over(history, entry.span, f'"{obstacle.text}"', service=service, is_observed=False)
 
 
 def only_paused(history: History, interruption: Interruption) -> list[ExemptionUse]:

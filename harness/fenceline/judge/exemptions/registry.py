@@ -32,17 +32,36 @@ class Exemption:
             raise TypeError(f"the exemption {self.name!r} is registered twice")
 
     def over(
-        self, history: History, span: Span, detail: str = "", *, service: str | None = None, nodes: Iterable[str] = ()
+        self,
+        history: History,
+        span: Span,
+        detail: str = "",
+        *,
+        service: str | None = None,
+        nodes: Iterable[str] = (),
+        is_observed: bool = True,
     ) -> list[ExemptionUse]:
         """Return a use for ``service`` or ``nodes`` during ``span``, or none if ``history`` disables this exemption.
 
-        The use does not extend beyond the log. ``detail`` says what was observed.
+        The use does not extend beyond the log. ``detail`` says what was observed. A use that is not ``is_observed``
+        only turns a violation into UNKNOWN.
         """
         if self.name in history.disabled_exemptions:
             return []
         span = history.logged(span)
         end_ns = max(span.start_ns, span.end_ns)
-        return [ExemptionUse(self.name, span.start_ns, end_ns, detail, service, tuple(sorted(nodes)))]
+        return [ExemptionUse(self.name, span.start_ns, end_ns, detail, service, tuple(sorted(nodes)), is_observed)]
+
+    def where_seen(
+        self, history: History, declared: Span, seen: IntervalSet, detail: str, node: str
+    ) -> list[ExemptionUse]:
+        """Return the uses for ``node`` during the ``declared`` span. They are observed at the times ``seen``."""
+        uses = []
+        for span in seen & [declared]:
+            uses += self.over(history, span, detail, nodes=[node])
+        for span in IntervalSet([declared]) - seen:
+            uses += self.over(history, span, detail, nodes=[node], is_observed=False)
+        return uses
 
 
 def exempt_times(uses: Iterable[ExemptionUse]) -> IntervalSet:

@@ -2,21 +2,24 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable
-from dataclasses import replace
-
+from fenceline.impacts.survivability import affects_service, legitimate_victims
 from fenceline.judge.exemptions.registry import Exemption
 from fenceline.judge.timeline.causes import causes_of
+from fenceline.judge.timeline.fault_records import COMMAND, FaultRecord, fault_records, faults_during
 from fenceline.judge.timeline.history import History, first_ns
 from fenceline.judge.timeline.intervals import FOREVER, Span, to_ns
+from fenceline.judge.timeline.obstacles import unsurvivable_times
+from fenceline.judge.timeline.ownership import last_holder
 from fenceline.judge.timeline.requests import LONG_GAP_NS
-from fenceline.model.event import Declaration, Recovery
+from fenceline.model.event import Declaration, Expectation, Healing, Recovery
 from fenceline.model.verdict import ExemptionUse, Outage
 
 EXPECTED_OUTAGE = Exemption(
     "expected outage",
-    "The service may be down or interrupted from the first fault until the final recovery, after the last step.",
-    "The scenario declares that it expects an outage of this service.",
+    "The service may be down until the faults are healed. With a declaration, it may also be interrupted without a "
+    "cause until the final recovery.",
+    "The scenario declares an outage of this service, or a step says that it does not answer, runs nowhere or is "
+    "frozen.",
 )
 MANUAL_CHANGES = Exemption(
     "manual changes",
@@ -24,6 +27,8 @@ MANUAL_CHANGES = Exemption(
     "a cluster of `fenceline cluster up`, or a step runs a command. Safety invariants still are.",
     "The log marks the period as one of manual changes.",
 )
+#: The predicates by which a step says that a service is down.
+_DOWN_PREDICATES = ("does not answer", "stopped", "sampled stop", "frozen")
 
 
 def manual_changes(history: History) -> list[ExemptionUse]:
@@ -37,25 +42,72 @@ def recovered_ns(history: History) -> int:
     return first_ns(check for check in history.of(Recovery) if not (check.problems or check.skipped))
 
 
-def expected_outage(history: History, service: str, span: Span, slack_ns: int = 0) -> list[ExemptionUse]:
-    """Return the expected part of an outage or interruption, which may have begun ``slack_ns`` after ``span`` does."""
-    reasons = [declaration.why for declaration in history.of(Declaration) if declaration.outage == service]
+def expected_downtime(history: History, outage: Outage) -> list[ExemptionUse]:
+    """Return the part of ``outage`` that the scenario expects, or that a person has announced."""
+    name, span = outage.service, history.span_of(outage)
+    # An outage starts at the last good reply, which precedes its fault.
+    slack_ns = max(LONG_GAP_NS, to_ns(outage.plus_minus))
+    claims = [(declaration.why, -FOREVER) for declaration in _declarations(history, name)[-1:]]
+    for step in history.of(Expectation):
+        if _says_down(step, name) and span.overlaps(Span(step.since_ns, step.t_ns)):
+            claims.append((step.text, step.t_ns))
+    uses = []
+    for reason, said_ns in claims:
+        until_ns = max(_healed_ns(history, name, span, slack_ns), said_ns)
+        if until_ns > span.start_ns:
+            uses += EXPECTED_OUTAGE.over(history, span & Span(end_ns=until_ns), reason, service=name)
+    for record in faults_during(history, span):
+        if record.begin.is_manual and name in record.impact.stopped:
+            uses += MANUAL_CHANGES.over(history, span & record.span, service=name)
+    return uses
+
+
+def declared_outage(history: History, service: str, span: Span, slack_ns: int = 0) -> list[ExemptionUse]:
+    """Return the exemption of an interruption, which may have begun ``slack_ns`` after ``span`` does."""
     has_faults = history.first_fault_ns < FOREVER
-    expected = Span(history.first_fault_ns if has_faults else history.start_ns, recovered_ns(history))
-    if not reasons or min(span.start_ns + slack_ns, span.end_ns) not in expected:
+    declared = Span(history.first_fault_ns if has_faults else history.start_ns, recovered_ns(history))
+    declarations = _declarations(history, service)
+    if not declarations or min(span.start_ns + slack_ns, span.end_ns) not in declared:
         return []
-    return EXPECTED_OUTAGE.over(history, span & Span(end_ns=expected.end_ns), reasons[-1], service=service)
+    return EXPECTED_OUTAGE.over(history, span & declared, declarations[-1].why, service=service)
 
 
-def split_expected(history: History, outages: Iterable[Outage]) -> tuple[list[Outage], list[ExemptionUse]]:
-    """Return the outages that are not expected, and the uses for the rest. An outage may outlast the expectation."""
-    unexpected, all_uses = [], []
-    for outage in outages:
-        # An outage starts at the last good reply, which precedes the fault.
-        span = history.span_of(outage)
-        uses = expected_outage(history, outage.service, span, max(LONG_GAP_NS, to_ns(outage.plus_minus)))
-        rest = Span(uses[0].end_ns, span.end_ns) if uses else span
-        if not uses or rest.length_ns:
-            unexpected.append(replace(outage, start_ns=rest.start_ns, seconds=rest.seconds * outage.failed_share))
-        all_uses += uses
-    return unexpected, all_uses
+def _declarations(history: History, service: str) -> list[Declaration]:
+    return [declaration for declaration in history.of(Declaration) if declaration.outage == service]
+
+
+def _says_down(step: Expectation, service: str) -> bool:
+    is_about_one_node = step.predicate == "stopped" and step.arguments.get("node")
+    return step.predicate in _DOWN_PREDICATES and step.arguments.get("service") == service and not is_about_one_node
+
+
+def _healed_ns(history: History, service: str, down: Span, slack_ns: int) -> int:
+    """Return when the faults behind the outage ``down`` were over. That is before its start if there were none."""
+    start_ns = down.start_ns + slack_ns
+    earlier = [record for record in fault_records(history) if record.span.start_ns <= start_ns]
+    if not fault_records(history) or (earlier and earlier[-1].begin.is_manual):
+        return _repaired_by_hand_ns(history, down)
+    faults = [record for record in faults_during(history, down) if record.begin.fault != COMMAND]
+    if not any(record in earlier for record in faults):
+        return -FOREVER
+    all_over_ns = max(record.span.end_ns for record in faults)
+    # A fault that is left over does not prolong the outage if it is survivable and spares the service.
+    ends_ns = [record.span.end_ns for record in faults if _hits(history, record, service, down)]
+    ends_ns += [span.end_ns for span in unsurvivable_times(history, service) if span.overlaps(down)]
+    return min(all_over_ns, max(ends_ns, default=FOREVER))
+
+
+def _repaired_by_hand_ns(history: History, down: Span) -> int:
+    """Return the end of the last command before the service returned, or else the start of the final healing."""
+    healing_ns = first_ns(history.of(Healing))
+    if down.end_ns >= min(healing_ns, history.end_ns):
+        return healing_ns
+    repairs = (record for record in faults_during(history, down) if record.begin.fault == COMMAND)
+    return max((record.span.end_ns for record in repairs), default=-FOREVER)
+
+
+def _hits(history: History, record: FaultRecord, service: str, down: Span) -> bool:
+    """Return whether the fault affects ``service`` on the node that had it when the outage began."""
+    topology = history.topology
+    owner = last_holder(history, service, down.start_ns)
+    return affects_service(topology, service, owner, record.impact, legitimate_victims(topology, record.impact))

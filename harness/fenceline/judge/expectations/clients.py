@@ -7,13 +7,12 @@ from dataclasses import replace
 from itertools import groupby
 
 from fenceline.core.clock import SECOND
-from fenceline.judge.exemptions.slowdowns import may_be_degraded_by_fault
+from fenceline.judge.expectations.degradation import may_be_degraded_by_fault
 from fenceline.judge.expectations.nodes import events_since
 from fenceline.judge.expectations.predicates import Mode, Observation, Watch, predicate
 from fenceline.judge.side_clients import endpoint_incidents
-from fenceline.judge.timeline.causes import COMMAND
 from fenceline.judge.timeline.downtime import RECOVERED_AFTER_NS, STEADY_NS, UNSTEADY_SHARE, steady_ns
-from fenceline.judge.timeline.fault_records import fault_records
+from fenceline.judge.timeline.fault_records import COMMAND, fault_records
 from fenceline.judge.timeline.history import History, first, first_ns
 from fenceline.judge.timeline.host_load import hidden_stalls, host_delay_s
 from fenceline.judge.timeline.impairment import impact_at

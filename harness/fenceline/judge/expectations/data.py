@@ -17,7 +17,7 @@ from fenceline.judge.expectations.clients import (
 )
 from fenceline.judge.expectations.predicates import Mode, Observation, Watch, predicate
 from fenceline.judge.invariants.cluster_fs_freeze import LOCK_MANAGER_DELAY_NS
-from fenceline.judge.timeline.causes import COMMAND
+from fenceline.judge.timeline.fault_records import COMMAND
 from fenceline.judge.timeline.history import History, first, first_ns
 from fenceline.judge.timeline.intervals import FOREVER, Span, to_ns
 from fenceline.judge.timeline.membership import cluster_fs_losses, unknown_span

@@ -20,7 +20,7 @@ class Mode(StrEnum):
 
 
 class Watch(Enum):
-    """How long a step keeps its window open, unless it states a duration. See ``fenceline.judge.pending``."""
+    """How long a step keeps its window open, unless it states a duration. See ``fenceline.judge.settling``."""
 
     NO_LONGER = "until it is met"
     EFFECTS = "until the faults have shown"

@@ -27,6 +27,12 @@ def sampled_recovery(history: History, window: Expectation, what: str, service: 
     return sampled_state(history, window, what)
 
 
+@predicate("sampled stop", Mode.EVENTUALLY, Watch.REST)
+def sampled_stop(history: History, window: Expectation, what: str, service: str) -> Observation:
+    """Like "sampled state", for samples that show that `service` runs nowhere."""
+    return sampled_state(history, window, what)
+
+
 @predicate("sampled condition", Mode.EVENTUALLY)
 def sampled_condition(history: History, window: Expectation, what: str) -> Observation:
     """One of the step's samples is good."""

@@ -11,7 +11,7 @@ from itertools import chain
 
 from fenceline.judge.check_results import Tally
 from fenceline.judge.exemptions.interruptions import failback, interruption_exemptions, only_paused, return_ns
-from fenceline.judge.exemptions.scenario import expected_outage
+from fenceline.judge.exemptions.scenario import declared_outage
 from fenceline.judge.registry import invariant
 from fenceline.judge.timeline.causes import Cause, Split, causes_of, describe_unrelated
 from fenceline.judge.timeline.history import History
@@ -89,7 +89,7 @@ class _Account:
             unless=chain(
                 interruption_exemptions(history, interruption),
                 failback(history, interruption, self._failbacks_ns),
-                expected_outage(history, interruption.service, interruption.span),
+                declared_outage(history, interruption.service, interruption.span),
             ),
             kind=kind,
             service=interruption.service,

@@ -9,7 +9,6 @@ from fenceline.judge.check_results import Tally, TimeLimit
 from fenceline.judge.exemptions.fencing import fencing_postponed, fencing_waived
 from fenceline.judge.exemptions.registry import exempt_times
 from fenceline.judge.exemptions.scenario import manual_changes
-from fenceline.judge.exemptions.slowdowns import slow_fence_device
 from fenceline.judge.registry import invariant
 from fenceline.judge.timeline.causes import causes_of
 from fenceline.judge.timeline.fencings import DEVICE_TOLERANCE_NS, fencing_outcome, fencing_within_s, poison_pills
@@ -75,7 +74,7 @@ def _unfenced(history: History, loss: Loss) -> tuple[TimeLimit | None, list[Exem
     able -= impaired_times(history, lambda impact: survivor in impact.lost | impact.left | impact.victims)
     if (limit := _missed_limit(history, loss, able)) is None:
         return None, []
-    uses = [*fencing_postponed(history, loss), *slow_fence_device(history, loss.lost, loss.span)]
+    uses = list(fencing_postponed(history, loss))
     is_overdue, limit = limit.due_ns < history.log_end_ns, _missed_limit(history, loss, able, *uses)
     if limit and (waiver := first(fencing_waived(history, loss, min(limit.due_ns, history.log_end_ns)))):
         return None, [waiver] if is_overdue else []
@@ -102,7 +101,7 @@ def _limit(history: History, loss: Loss, start_ns: int) -> TimeLimit:
     queue = {loss.lost, *(other.lost for other in others if unknown_span(history, other).holds_at(start_ns))}
     connection_s = 0.0 if loss.lost in topology.cluster_nodes else topology.stack.remote_timeout_s
     limit = TimeLimit(start_ns, len(queue) * fencing_within_s(topology) + connection_s)
-    entries = impairments(history, Span(start_ns, limit.due_ns), confirmed_only=True)
+    entries = impairments(history, Span(start_ns, limit.due_ns))
     return replace(limit, undecided_s=max(sum(map(entry.impact.fencing_delay_s, queue)) for entry in entries))
 
 

@@ -8,11 +8,12 @@ from itertools import product
 
 from fenceline.impacts.common_impacts import services_on
 from fenceline.judge.check_results import Tally
-from fenceline.judge.exemptions.availability import UNMANAGED
+from fenceline.judge.exemptions.obstacles import UNMANAGED
 from fenceline.judge.registry import invariant
 from fenceline.judge.timeline.fault_records import fault_records
 from fenceline.judge.timeline.history import History
 from fenceline.judge.timeline.intervals import Interval, IntervalSet, Span, is_after, to_ns
+from fenceline.judge.timeline.obstacles import unmanaged_times
 from fenceline.judge.timeline.quorum import inquorate_intervals
 from fenceline.judge.timeline.resource_actions import action_begun, resource_names
 from fenceline.judge.timeline.resources import (
@@ -175,4 +176,5 @@ def _unmanaged(history: History, held: Interval) -> Iterator[ExemptionUse]:
         services |= services_on(history.topology, str(held.key[1]))
     for record, name in product(fault_records(history), sorted(services)):
         if record.impact.is_unmanaged(name, held.node) and not record.unconfirmed:
-            yield from UNMANAGED.over(history, record.span, record.title, service=name, nodes=[held.node])
+            for span in unmanaged_times(history) & [record.span]:
+                yield from UNMANAGED.over(history, span, record.title, service=name, nodes=[held.node])

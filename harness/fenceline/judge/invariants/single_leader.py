@@ -8,8 +8,7 @@ from fenceline.core.clock import SECOND
 from fenceline.impacts.survivability import affects_service
 from fenceline.judge.check_results import Tally
 from fenceline.judge.registry import invariant
-from fenceline.judge.timeline.causes import COMMAND
-from fenceline.judge.timeline.fault_records import FaultRecord, fault_records
+from fenceline.judge.timeline.fault_records import COMMAND, FaultRecord, fault_records
 from fenceline.judge.timeline.history import History, times_of
 from fenceline.judge.timeline.intervals import FOREVER, IntervalSet, Span, overlaps, to_ns
 from fenceline.judge.timeline.resources import LEADER, service_of

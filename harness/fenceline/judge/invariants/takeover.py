@@ -7,7 +7,7 @@ from itertools import chain
 from fenceline.core.clock import SECOND
 from fenceline.judge.check_results import Tally
 from fenceline.judge.exemptions.placement import BACK_BEFORE_TAKEOVER, failed_there
-from fenceline.judge.exemptions.scenario import expected_outage, manual_changes
+from fenceline.judge.exemptions.scenario import declared_outage, manual_changes
 from fenceline.judge.registry import invariant
 from fenceline.judge.timeline.causes import FIRST_ACTION_S, causes_of
 from fenceline.judge.timeline.eligibility import eligible_nodes
@@ -84,7 +84,7 @@ def _judge_wait(history: History, tally: Tally, interruption: Interruption, was_
             f"{history.at(span.end_ns)}, though {node} could have run it{knew}{doubt}",
             interruption.event,
             detected,
-            unless=uses or expected_outage(history, name, span),
+            unless=uses or declared_outage(history, name, span),
             kind="no-takeover",
             service=name,
             nodes=(owner, node),

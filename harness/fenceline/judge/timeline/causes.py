@@ -15,7 +15,7 @@ from itertools import pairwise
 from operator import or_
 
 from fenceline.impacts.survivability import connected_partitions, has_quorum, poorly_connected, possible_survivors
-from fenceline.judge.timeline.fault_records import FaultRecord, fault_records, faults_during
+from fenceline.judge.timeline.fault_records import COMMAND, FaultRecord, fault_records, faults_during
 from fenceline.judge.timeline.fencings import fencing_events
 from fenceline.judge.timeline.history import History, once_per_run
 from fenceline.judge.timeline.intervals import FOREVER, Edge, Span, to_ns
@@ -32,8 +32,6 @@ from fenceline.model.topology import Topology
 
 #: The time that a cluster on busy guests needs to decide after detecting a fault: an election, and resource probes.
 DECISION_S = 10.0
-#: The name of the fault that records a step's shell command.
-COMMAND = "command"
 #: The time that the cluster stack needs from losing a node to its first action, in addition to its own timers.
 FIRST_ACTION_S = 2.0
 

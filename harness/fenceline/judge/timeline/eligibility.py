@@ -6,7 +6,6 @@ from fenceline.impacts.survivability import find_obstacle
 from fenceline.judge.timeline.history import History
 from fenceline.judge.timeline.impairment import impairments
 from fenceline.judge.timeline.intervals import Span
-from fenceline.judge.timeline.observed_impact import situations
 from fenceline.judge.timeline.ownership import Interruption
 
 
@@ -17,9 +16,8 @@ def eligible_nodes(history: History, interruption: Interruption, span: Span) -> 
     ineligible. The most preferred member comes first.
     """
     topology, name = history.topology, interruption.service
-    observed = list(situations(history, span.widened(1, 1)))
     impacts = [entry.impact for entry in impairments(history, span.widened(1, 1))]
-    if any(find_obstacle(topology, name, now.impact, False, now.quorate) for now in observed):
+    if any(find_obstacle(topology, name, impact, False) for impact in impacts):
         return []
     return [
         node

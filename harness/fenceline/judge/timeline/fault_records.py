@@ -1,6 +1,7 @@
 """The faults in a log, each with its timing and impact.
 
-The judge knows no fault by name. Each fault declares what it takes from the cluster (its ``Impact``).
+The judge knows no fault by name. Each fault declares what it takes from the cluster (its ``Impact``). This module
+alone decides when a fault is over.
 """
 
 from __future__ import annotations
@@ -10,13 +11,18 @@ from dataclasses import dataclass, replace
 from fenceline.core.clock import SECOND
 from fenceline.impacts.common_impacts import paths_lost, sbd_disks_lost
 from fenceline.judge.timeline.fencings import cut_requests, fencing_events
-from fenceline.judge.timeline.history import History, once_per_run
+from fenceline.judge.timeline.history import History, first, first_ns, once_per_run
 from fenceline.judge.timeline.intervals import FOREVER, Span, to_ns
 from fenceline.judge.timeline.remote_nodes import stayed_connected
-from fenceline.judge.timeline.views import returned_ns, was_loss_detected
-from fenceline.model.event import FaultBegin, FaultStage, FaultUnconfirmed, Paused, PoweredOff
+from fenceline.judge.timeline.resources import all_resource_keys
+from fenceline.judge.timeline.views import back_ns, was_loss_detected
+from fenceline.model.event import FaultBegin, FaultStage, FaultUnconfirmed, Paused, PoweredOff, View
 from fenceline.model.impact import Impact
 
+#: The name of the fault that records a step's shell command.
+COMMAND = "command"
+#: The guest agent has reported the end of a killed process within this time.
+_REPORT_NS = 2 * SECOND
 #: The cluster may learn of a healing this long before the log records it.
 _HEALING_NS = 2 * SECOND
 
@@ -26,10 +32,11 @@ class FaultRecord:
     """One fault as the log records it. A timestamp is None if the fault never reached that stage.
 
     Attributes:
-        span: From its beginning until it was healed or ended by itself.
+        span: From its beginning until it was over.
         impact: The declared impact, without the parts that the log shows not to have happened.
         unconfirmed: The event that says why it could not be confirmed.
         unhealed: The event that says why it could not be healed.
+        returns: (node, time) for each machine that the fault took away, and that was seen to be back.
     """
 
     begin: FaultBegin
@@ -40,6 +47,7 @@ class FaultRecord:
     healed_ns: int | None
     unconfirmed: FaultUnconfirmed | None
     unhealed: FaultStage | None
+    returns: tuple[tuple[str, int], ...] = ()
 
     @property
     def title(self) -> str:
@@ -51,6 +59,21 @@ class FaultRecord:
         """When a fault with a fixed duration is due to end. FOREVER for any other fault."""
         lasts_s = self.begin.lasts_s
         return FOREVER if lasts_s is None or self.injected_ns is None else self.injected_ns + to_ns(lasts_s)
+
+    @property
+    def is_running_its_course(self) -> bool:
+        """Whether the fault has a fixed duration, and is not over when the log ends."""
+        return self.scheduled_end_ns < self.span.end_ns
+
+    @property
+    def is_written(self) -> bool:
+        """Whether a step has injected the fault, and not a generated schedule."""
+        return self.injected_ns is not None and not self.begin.is_generated and self.begin.fault != COMMAND
+
+    def impact_at(self, ns: int) -> Impact:
+        """Return the impact without the machines that are back at ``ns``."""
+        back = {node for node, since_ns in self.returns if since_ns <= ns}
+        return replace(self.impact, lost=self.impact.lost - back, left=self.impact.left - back)
 
 
 @once_per_run
@@ -66,7 +89,8 @@ def fault_records(history: History) -> tuple[FaultRecord, ...]:
         )
         failures = unconfirmed.get(begin.id), stages.get((begin.id, "unhealed"))
         record = FaultRecord(begin, Span(begin.t_ns), begin.impact, injected_ns, confirmed_ns, healed_ns, *failures)
-        record = replace(record, span=Span(begin.t_ns, _end_ns(history, record)))
+        returns = ((node, back_ns(history, node, begin.t_ns)) for node in begin.impact.lost | begin.impact.left)
+        record = replace(record, span=Span(begin.t_ns, _end_ns(history, record)), returns=tuple(sorted(returns)))
         records.append(replace(record, impact=_effective_impact(history, record)))
     return tuple(replace(record, impact=_with_other_faults(history, record, records)) for record in records)
 
@@ -76,22 +100,39 @@ def faults_during(history: History, span: Span) -> list[FaultRecord]:
     return [record for record in fault_records(history) if record.span.touches(span)]
 
 
-def is_running_its_course(history: History, record: FaultRecord) -> bool:
-    """Return whether the fault has a fixed duration, and neither a healing nor a power cut has ended it early."""
-    targets, since = record.begin.targets, Span(record.begin.t_ns)
-    was_cleared = bool(targets) and all(history.of(PoweredOff, node, since) for node in targets)
-    return record.scheduled_end_ns < FOREVER and record.healed_ns is None and not was_cleared
-
-
 def _end_ns(history: History, record: FaultRecord) -> int:
-    """Return when the fault was healed, its duration expired, its one-off action was done or its machines were back."""
+    """Return when the fault was healed, its duration expired, its machines were back, or its victim ran again."""
     begin = record.begin
-    ends = [record.healed_ns, record.scheduled_end_ns]
-    if begin.once and record.impact.is_transient:
-        ends.append(record.injected_ns)
+    ends_ns = [record.healed_ns, record.scheduled_end_ns]
+    if begin.gone_with and begin.lasts_s is not None and not begin.impact.lost:  # a program in the machine
+        ends_ns.append(max(first_ns(history.of(PoweredOff, node, record.span)) for node in begin.gone_with))
     if begin.gone_with:
-        ends.append(max(returned_ns(history, node, begin.t_ns) for node in begin.gone_with))
-    return min((ns for ns in ends if ns is not None and ns <= history.log_end_ns), default=FOREVER)
+        ends_ns.append(max(back_ns(history, node, begin.t_ns) for node in begin.gone_with))
+    if begin.once:
+        ends_ns.append(_ran_again_ns(history, record))
+    return min((ns for ns in ends_ns if ns is not None and ns <= history.log_end_ns), default=FOREVER)
+
+
+def _ran_again_ns(history: History, record: FaultRecord) -> int | None:
+    """Return when the cluster software, port or address was back that a one-off fault, such as a kill, took away.
+
+    If the fault does not keep its node from running the service, a start on another node counts too.
+    """
+    begin, is_transient = record.begin, record.impact.is_transient
+    if record.injected_ns is None:
+        return None
+    injection = Span(begin.t_ns, record.injected_ns + _REPORT_NS)
+    for node in begin.targets:
+        resources = history.held_any(all_resource_keys(history.topology), node)
+        lost = [held for held in resources if held.span.end_ns in injection]
+        ports = [held for held in lost if held.key[0] == "listen"]
+        stop = first(view for view in history.of(View, node, injection) if not view.members)
+        if stop and not ports:  # a VRRP router also has no view while a check of its application fails
+            return first_ns(view for view in history.of(View, node, Span(stop.t_ns)) if view.members)
+        if taken := first(ports or lost):
+            starts_ns = (held.span.start_ns for held in history.held(taken.key, None if is_transient else node))
+            return min((ns for ns in starts_ns if ns >= taken.span.end_ns), default=FOREVER)
+    return record.injected_ns if is_transient else None
 
 
 def _effective_impact(history: History, record: FaultRecord) -> Impact:

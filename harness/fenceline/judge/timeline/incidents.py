@@ -8,9 +8,8 @@ from dataclasses import replace
 from itertools import combinations, groupby
 
 from fenceline.impacts.survivability import coupled_services
-from fenceline.judge.timeline.causes import COMMAND
 from fenceline.judge.timeline.downtime import downtime
-from fenceline.judge.timeline.fault_records import FaultRecord, fault_records
+from fenceline.judge.timeline.fault_records import COMMAND, FaultRecord, fault_records
 from fenceline.judge.timeline.history import History, first, once_per_run
 from fenceline.judge.timeline.host_load import hidden_stalls, uncharged_s
 from fenceline.judge.timeline.intervals import FOREVER, IntervalSet, Span, to_ns

@@ -7,10 +7,11 @@ from dataclasses import replace
 from itertools import pairwise
 
 from fenceline.impacts.common_impacts import MONITOR_TIMEOUT_S
-from fenceline.impacts.survivability import affects_service, coupled_services, required_services
+from fenceline.impacts.survivability import affects_service, coupled_services, find_obstacle, required_services
 from fenceline.judge.timeline.causes import Cause, Split, causes_of
 from fenceline.judge.timeline.fencings import fencing_events
 from fenceline.judge.timeline.history import History
+from fenceline.judge.timeline.impairment import impact_at
 from fenceline.judge.timeline.intervals import Span, to_ns
 from fenceline.judge.timeline.ownership import Interruption, stop_begun_ns
 from fenceline.model.event import DeviceEvent, DeviceReply, DeviceRequest, LinkChange
@@ -52,7 +53,14 @@ def _hits(history: History, interruption: Interruption, cause: Cause) -> bool:
         return True
     if any((name, owner) in impact.unmanaged_on for name in _related_services(history.topology, interruption)):
         impact = replace(impact, ineligible=impact.ineligible - {owner})  # nothing is stopped on that node
-    return _affects(history.topology, interruption, impact)
+    return _affects(history.topology, interruption, impact) or _is_last_straw(history, interruption.service, cause)
+
+
+def _is_last_straw(history: History, service: str, cause: Cause) -> bool:
+    """Return whether ``service`` could run until ``cause`` began, and not from then on."""
+    before, after = (impact_at(history, ns) for ns in (cause.span.start_ns - 1, cause.span.start_ns))
+    could_run = find_obstacle(history.topology, service, before, stays_in_place=True) is None
+    return could_run and find_obstacle(history.topology, service, after, stays_in_place=True) is not None
 
 
 def _is_recent(history: History, interruption: Interruption, cause: Cause) -> bool:

@@ -11,7 +11,7 @@ from fenceline.judge.timeline.history import ALWAYS, History, first_ns, once_per
 from fenceline.judge.timeline.intervals import Edge, Ended, IntervalSet, Span, to_ns
 from fenceline.judge.timeline.ownership import resource_intervals
 from fenceline.judge.timeline.resource_actions import resource_actions, resource_names
-from fenceline.model.event import ConsideredFenced, DeviceReply, DeviceRequest, PoweredOff, Unclean
+from fenceline.model.event import ConsideredFenced, Decision, DeviceReply, DeviceRequest, PoweredOff, Unclean
 
 ACTIONS = ("start", "stop")
 
@@ -57,6 +57,21 @@ def operations(history: History, service: str, node: str, action: str) -> list[O
         effects_ns = (ns for ns, key in edges[action] if begin.resource in resource_names(topology, [service], key))
         result.append(Operation(begin.resource, Span(start_ns, min([next_ns, *filter(start_ns.__le__, effects_ns)]))))
     return result
+
+
+@once_per_run
+def logged_operations(history: History) -> list[tuple[Decision, Decision | None]]:
+    """Return (begin, end) for each start, stop, promotion and demotion in the stack's log. None if it has not ended."""
+    ended: list[tuple[Decision, Decision | None]] = []
+    running: dict[tuple[str, str], Decision] = {}
+    for line in history.decisions:
+        if line.action not in (*ACTIONS, "promote", "demote") or not line.on:
+            continue
+        if line.kind == "operation.begin":
+            running[line.on, line.resource] = line
+        elif line.kind == "operation.end":
+            ended.append((running.pop((line.on, line.resource), line), line))
+    return ended + [(begin, None) for begin in running.values()]
 
 
 @once_per_run

@@ -120,6 +120,13 @@ def owner_at(history: History, service: str, ns: int) -> str | None:
     return first(node for node in nodes if all(times_of(history.held(key, node)).holds_at(ns) for key in keys))
 
 
+def last_holder(history: History, service: str, ns: int) -> str:
+    """Return the node that last held a resource of ``service`` by ``ns``, or "" if none has."""
+    earlier = [held for held in resource_intervals(history, service) if held.span.start_ns <= ns]
+    latest = max(earlier, key=lambda held: (min(held.span.end_ns, ns), held.key[0] != "listen"), default=None)
+    return latest.node if latest else ""
+
+
 def stop_begun_ns(history: History, interruption: Interruption) -> int:
     """Return when the cluster began to stop the service, or when the stop was observed if that is not reported.
 

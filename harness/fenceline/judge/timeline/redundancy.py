@@ -29,7 +29,7 @@ from fenceline.model.event import (
     events_of,
 )
 
-_KINDS = ("fault.injected", "fault.healed", "quorum", "agent.start", "drbd.disk", "drbd.connection")
+_KINDS = ("fault.injected", "quorum", "agent.start", "drbd.disk", "drbd.connection")
 _POWER_KINDS = ("power.off", "power.paused", "power.resumed")
 
 
@@ -98,7 +98,9 @@ def _losses(history: History) -> list[_Loss]:
     tracker, period = _RedundancyTracker(history), Span(history.ready_ns, history.end_ns)
     losses: list[_Loss] = []
     is_degraded = is_recovering = False
-    for event in history.events_of(*_KINDS, *_POWER_KINDS, "health", "recovery"):
+    events = [*history.events_of(*_KINDS, *_POWER_KINDS, "health", "recovery")]
+    events += [FaultHealed(t_ns=record.span.end_ns, id=record.begin.id) for record in fault_records(history)]
+    for event in sorted(events, key=lambda event: event.t_ns):
         if event.t_ns not in period:
             continue
         was_degraded, is_degraded = is_degraded, tracker.is_degraded_after(event)

@@ -14,6 +14,8 @@ from fenceline.model.impact import Impact
 
 #: A resource manager that has just started may miss a member that Corosync saw for a shorter time.
 _ACQUAINTED_NS = to_ns(1.0)
+#: After a boot, the cluster software has started within this time.
+_START_S = 45.0
 
 
 def views_during(history: History, node: str, span: Span) -> list[View]:
@@ -37,6 +39,11 @@ def _views_since_start(history: History, node: str, ns: int, since_ns: int = 0) 
     off = history.last(PoweredOff, node, ns)
     views = reversed(views_during(history, node, Span(since_ns, ns)))
     return takewhile(lambda view: view.members and (off is None or view.t_ns > off.t_ns), views)
+
+
+def stack_started_ns(history: History, node: str, ns: int) -> int:
+    """Return since when the cluster software of ``node`` has been running at ``ns``, or ``ns`` if it is not."""
+    return min((view.t_ns for view in _views_since_start(history, node, ns)), default=ns)
 
 
 def with_observed_departures(history: History, impact: Impact, ns: int) -> Impact:
@@ -92,6 +99,30 @@ def returned_ns(history: History, node: str, since_ns: int) -> int:
     if node in history.topology.cluster_nodes:
         return first_ns(view for view in history.of(View, node, booted) if view.quorate)
     return first_ns(history.of(AgentStart, node, booted))
+
+
+def back_ns(history: History, node: str, since_ns: int) -> int:
+    """Return when ``node`` was back after a power-on at or after ``since_ns``, or FOREVER.
+
+    That is before it is working again, if only a setting keeps it out: its software is not enabled at boot, or waits.
+    """
+    topology, boot_ns = history.topology, first_ns(history.boots(node, Span(since_ns)))
+    booted_ns = first_ns(history.of(AgentStart, node, Span(boot_ns)))
+    if node not in topology.cluster_nodes or not topology.stack.is_known:
+        return booted_ns
+    delay_s = topology.fencing.sbd.delay_start if topology.fencing.sbd else 0.0
+    overdue_ns = min(booted_ns + to_ns(_START_S + delay_s), FOREVER)
+    started_ns = first_ns(view for view in history.of(View, node, Span(boot_ns)) if view.members)
+    is_overdue = topology.has_virtual_hardware and started_ns > overdue_ns
+    return min(joined_ns(history, node, boot_ns + 1), overdue_ns if is_overdue else FOREVER)
+
+
+def joined_ns(history: History, node: str, since_ns: int) -> int:
+    """Return when the member ``node`` next had quorum or a majority, or was a VRRP router in any state."""
+    majority = len(history.topology.cluster_nodes) // 2 + 1
+    views = (view for view in history.of(View, node, Span(since_ns)) if view.quorate or len(view.members) >= majority)
+    states = (each for each in history.decisions if (each.kind, each.node) == ("vrrp.state", node))
+    return min(first_ns(views), first_ns(each for each in states if each.t_ns > since_ns))
 
 
 def was_loss_detected(history: History, node: str, span: Span) -> bool:

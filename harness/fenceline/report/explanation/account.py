@@ -23,8 +23,7 @@ from fenceline.diagnosis.merged_log import fault_text
 from fenceline.diagnosis.opening import opening
 from fenceline.diagnosis.result_text import violation_text, violations
 from fenceline.diagnosis.run_record import RunRecord
-from fenceline.judge.timeline.causes import COMMAND
-from fenceline.judge.timeline.fault_records import FaultRecord
+from fenceline.judge.timeline.fault_records import COMMAND, FaultRecord
 from fenceline.judge.timeline.intervals import Span
 
 MAX_LINKS, MAX_VIOLATIONS, MAX_LOG_LINES = 10, 3, 3

@@ -1,4 +1,4 @@
-"""Invariant: a service that is required to run is back within its failover budget.
+"""Invariant: a service is back within its failover budget.
 
 The budget is the longest downtime that the topology allows for one incident.
 """
@@ -6,20 +6,26 @@ The budget is the longest downtime that the topology allows for one incident.
 from __future__ import annotations
 
 from dataclasses import replace
-from itertools import islice
 
 from fenceline.core.clock import SECOND
 from fenceline.judge.check_results import Tally, judge_objective
-from fenceline.judge.exemptions.downtime import budget_s, counted_downtime
-from fenceline.judge.exemptions.scenario import split_expected
+from fenceline.judge.exemptions.downtime import (
+    CountedDowntime,
+    availability,
+    budget_s,
+    counted_downtime,
+    generated_times,
+)
+from fenceline.judge.exemptions.scenario import expected_downtime
 from fenceline.judge.invariants.liveness.unexplained import judge_each_node, judge_unexplained_outages
 from fenceline.judge.registry import invariant
 from fenceline.judge.side_clients import endpoint_incidents
 from fenceline.judge.timeline.fencings import fencing_outcome
 from fenceline.judge.timeline.history import History
 from fenceline.judge.timeline.incidents import incidents, incidents_of
-from fenceline.judge.timeline.intervals import FOREVER, Span
+from fenceline.judge.timeline.intervals import FOREVER, IntervalSet, Span
 from fenceline.judge.timeline.node_states import OFF
+from fenceline.judge.timeline.obstacles import main_obstacle
 from fenceline.judge.timeline.outages import ownership_outages, service_outages
 from fenceline.judge.timeline.requests import availability_requests
 from fenceline.judge.timeline.resources import ownership_keys, serves_clients
@@ -30,6 +36,8 @@ from fenceline.model.verdict import CheckResult, Harm, Incident, Verdict
 
 #: If the last request to a service ended longer than this before the end, its final state is unknown.
 _FRESH_NS = 2 * SECOND
+#: A message names an obstacle that the log shows for at least this share of the downtime.
+_NOTABLE_SHARE = 0.2
 
 
 @invariant(
@@ -37,9 +45,10 @@ _FRESH_NS = 2 * SECOND
     harm=Harm.DOWNTIME,
     order=230,
     violated_when=(
-        "The downtime of one incident, less its exempt time, was longer than the service's `failover_budget`. Outages "
-        "that no fault explains may last only 2 s in total. The budget also applies to the time in which no node runs "
-        "all resources of the service. The result is UNKNOWN if a slow disk, network or CPU may explain the excess."
+        "The downtime of one incident was longer than the service's `failover_budget`. An outage that the scenario "
+        "expects does not count until its faults are healed. In a generated schedule, nor does an observed obstacle "
+        "while the faults are not survivable. Outages that no fault explains may last only 2 s in total. The budget "
+        "also applies to the time in which no node runs all resources of the service."
     ),
 )
 def liveness(history: History) -> CheckResult:
@@ -58,13 +67,16 @@ def liveness(history: History) -> CheckResult:
         else:
             continue
         notes.append(f"{subject} {_summary(history, seen)}")
+    if (judged := availability(history)) and judged["unjudged_s"]:
+        overruns.append(f"availability was not judged for {judged['unjudged_s']:.1f} of {judged['seconds']:.1f} s")
     result = tally.result("; ".join(notes), otherwise="no service can be probed or observed")
     return replace(result, caveat="; ".join(overruns))
 
 
 def _judge_probed(history: History, tally: Tally, name: str) -> None:
     """Make the checks that need a client, apart from that of the budget."""
-    judge_unexplained_outages(history, tally, split_expected(history, service_outages(history, name))[0])
+    unexpected = [outage for outage in service_outages(history, name) if not expected_downtime(history, outage)]
+    judge_unexplained_outages(history, tally, unexpected)
     if history.topology.services[name].active == "all":
         judge_each_node(history, tally, name)
     ports = fallback_ports(history.topology.services[name], endpoint_incidents(history, name))
@@ -84,8 +96,8 @@ def _summary(history: History, seen: list[Incident]) -> str:
     if not seen:
         return "had no outage"
     longest = max(seen, key=lambda incident: incident.seconds)
-    if details := dict.fromkeys(use.detail for use in counted_downtime(history, longest).uses):
-        return f"was down for {_seconds_text(longest)}, and is exempt: {', '.join(islice(details, 3))}"
+    if exempt := _exempt_text(counted_downtime(history, longest)):
+        return f"was down for {_seconds_text(longest)}{exempt}"
     return f"was back within {longest.seconds:.3f} s, budget {budget_s(history, longest):g} s"
 
 
@@ -99,42 +111,56 @@ def _period_text(history: History, incident: Incident) -> str:
     return f"{count} times between {start} and {end}" if count > 1 else f"from {start} to {end}"
 
 
+def _exempt_text(counted: CountedDowntime) -> str:
+    """Return a clause about the downtime that does not count, or "" if all of it does."""
+    if not counted.uses:
+        return ""
+    longest = max(counted.uses, key=lambda use: use.seconds)
+    how = "not judged" if counted.excused_s else "expected"
+    return f", of which {counted.expected_s + counted.excused_s:.3f} s were {how} ({longest.detail or longest.name})"
+
+
 def _judge_incidents(history: History, tally: Tally, seen: list[Incident], symptom: str) -> list[str]:
     """Judge the incidents that ``symptom`` describes. Return a text for each that passed only through exemptions."""
     overruns = []
     for incident in seen:
         name, span, allowed_s = incident.service, history.span_of(incident), budget_s(history, incident)
         counted = counted_downtime(history, incident)
-        exempt = f"{incident.seconds - counted.seconds:.3f} s are exempt" if tally.use(counted.uses) else ""
+        tally.use(counted.uses)
+        missing_s = incident.uncharged_s if counted.spans else 0.0
         verdict, remark = judge_objective(
-            history,
-            counted.spans,
-            allowed_s,
-            counted.error_s,
-            counted.undecided_s,
-            incident.uncharged_s if counted.spans else 0.0,
+            history, list(counted.spans), allowed_s, counted.error_s, counted.undecided_s, missing_s
         )
-        if verdict is Verdict.UNKNOWN and counted.undecided_faults:
-            remark += f" ({', '.join(counted.undecided_faults)})"
         if verdict is Verdict.PASS and counted.is_growing:
             verdict, remark = Verdict.UNKNOWN, "; the log ends before its budget was used up"
         if verdict is not Verdict.PASS:
-            suffix, obstacle = _obstacle(history, incident, counted.spans)
+            suffix, obstacle = _obstacle(history, incident, list(counted.spans))
             kind = ("over-budget" if incident.end_ns else "never-returned") + suffix
             reason = (
                 f"{name} {symptom} {_period_text(history, incident)}: {_seconds_text(incident)}"
-                f"{' in total' if incident.seconds < span.seconds else ''}{exempt and f', of which {exempt}'}, "
-                f"budget {allowed_s:g} s{obstacle}{remark}"
+                f"{' in total' if incident.seconds < span.seconds else ''}{_exempt_text(counted)}, "
+                f"budget {allowed_s:g} s{obstacle or _main_obstacle_text(history, incident, counted)}{remark}"
             )
-            tally.add(verdict, span, reason, kind=kind, service=name)
-        elif exempt and incident.seconds > allowed_s:
-            # Each exemption is explained by its longest use.
-            details = {use.name: use.detail for use in sorted(counted.uses, key=lambda use: use.seconds)}
-            overruns.append(
-                f"{name} {symptom} for {_seconds_text(incident)}, over its budget of {allowed_s:g} s, but {exempt}: "
-                + ", and ".join(details.values())
-            )
+            tally.add(verdict, span, reason + _advice(history, incident, counted), kind=kind, service=name)
+        elif counted.uses and incident.seconds > allowed_s:
+            overruns.append(f"{name} {symptom} for {_seconds_text(incident)}{_exempt_text(counted)}")
     return overruns
+
+
+def _main_obstacle_text(history: History, incident: Incident, counted: CountedDowntime) -> str:
+    obstacle = main_obstacle(history, incident.service, IntervalSet(counted.spans))
+    if obstacle is None or obstacle.times.seconds < _NOTABLE_SHARE * counted.seconds:
+        return ""
+    return f"; for {obstacle.times.seconds:.1f} s, {obstacle.text}"
+
+
+def _advice(history: History, incident: Incident, counted: CountedDowntime) -> str:
+    """Return the line that a scenario needs if it intends the outage, or "" if no such line would help."""
+    if counted.expected_s:
+        return ". An expected outage ends when its faults are healed, and then the budget applies"
+    if incident.healing or generated_times(history) & counted.spans:
+        return ""
+    return f'. If this outage is intended, add: Given an outage of "{incident.service}" is expected: REASON'
 
 
 def _obstacle(history: History, incident: Incident, counted: list[Span]) -> tuple[str, str]:
@@ -147,7 +173,7 @@ def _obstacle(history: History, incident: Incident, counted: list[Span]) -> tupl
     if topology.fencing.method == "none" or node not in topology.service_nodes or not views:
         return "", ""
     if not any(view.quorate for view in current_views(history, span.end_ns - 1).values()):
-        return "+no-quorum", "; no running member had quorum, which the active faults do not explain"
+        return "+no-quorum", "; no running member had quorum"
     is_fenced, refused = fencing_outcome(history, node, span)
     was_lost = any(view.quorate and node not in view.members for view in views)
     # SBD's poison pill has no effect to observe on a node that is off.

@@ -4,11 +4,11 @@ from __future__ import annotations
 
 from fenceline.impacts.survivability import affects_service, coupled_services, legitimate_victims, spans_nodes
 from fenceline.judge.check_results import Tally, judge_duration
-from fenceline.judge.exemptions.availability import cannot_run
-from fenceline.judge.exemptions.scenario import expected_outage
+from fenceline.judge.exemptions.scenario import declared_outage
 from fenceline.judge.timeline.causes import Cause, causes_of, describe_unrelated
 from fenceline.judge.timeline.history import History
 from fenceline.judge.timeline.intervals import FOREVER, Ended, Span, to_ns
+from fenceline.judge.timeline.obstacles import unsurvivable_times
 from fenceline.judge.timeline.outages import service_outages
 from fenceline.judge.timeline.ownership import instance_interruptions, interruptions_during
 from fenceline.judge.timeline.requests import LONG_GAP_NS, SLOW_NS, outage_gaps, writes_or_probes
@@ -41,7 +41,7 @@ def judge_unexplained_outages(history: History, tally: Tally, outages: list[Outa
         if is_negligible or stopped_ns <= soon.end_ns:
             continue
         nearby = _nearby_faults(history, soon)
-        if _is_explained(history, outage, soon, nearby) or tally.use(cannot_run(history, outage.service, soon)):
+        if _is_explained(history, outage, soon, nearby) or unsurvivable_times(history, outage.service) & [soon]:
             continue
         if certain.seconds > allowed_s:
             symptom = f"was down from {history.at(span.start_ns)} for {span.seconds * outage.failed_share:.3f} s"
@@ -92,7 +92,7 @@ def judge_each_node(history: History, tally: Tally, name: str) -> None:
                 continue
             nearby = _nearby_faults(history, span)
             is_left_behind = history.ran_throughout(node, span) and _is_left_behind(history, name, node, span, nearby)
-            if is_left_behind and not tally.use(expected_outage(history, name, span, SLOW_NS)):
+            if is_left_behind and not tally.use(declared_outage(history, name, span, SLOW_NS)):
                 where = f"{node}, a member again since {history.at(back_ns)}," if back_ns else node
                 symptom = f"did not answer on {where} from {history.at(span.start_ns)} for {span.seconds:.3f} s"
                 _report(history, tally, name, symptom, [span], budget_s, nearby, node)

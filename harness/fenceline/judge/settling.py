@@ -1,0 +1,259 @@
+"""What a growing log must still wait for.
+
+The rule: a cluster has settled when nothing is under way, and nothing has changed for the *quiet time*. That is the
+longest time for which the cluster's own timers let it do nothing before it acts.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from dataclasses import dataclass
+from enum import Enum, auto
+from itertools import pairwise
+
+from fenceline.core.clock import SECOND
+from fenceline.impacts.survivability import unfenceable_nodes
+from fenceline.judge.check_results import TimeLimit
+from fenceline.judge.exemptions.downtime import budget_s, counted_downtime
+from fenceline.judge.invariants.arp_announcements import pending_announcements
+from fenceline.judge.invariants.failback import missing_failbacks
+from fenceline.judge.invariants.lost_members import unfenced_losses
+from fenceline.judge.invariants.single_leader import pending_step_downs
+from fenceline.judge.side_clients import endpoint_incidents, routed_incidents
+from fenceline.judge.timeline.causes import FIRST_ACTION_S
+from fenceline.judge.timeline.downtime import UNSTEADY_SHARE
+from fenceline.judge.timeline.fault_records import COMMAND, fault_records
+from fenceline.judge.timeline.fencings import fencing_events, fencing_within_s
+from fenceline.judge.timeline.history import History, first_ns
+from fenceline.judge.timeline.host_load import host_delay_s
+from fenceline.judge.timeline.impairment import impact_at
+from fenceline.judge.timeline.incidents import incidents, incidents_of
+from fenceline.judge.timeline.intervals import FOREVER, Span, to_ns
+from fenceline.judge.timeline.node_states import ON, POWER
+from fenceline.judge.timeline.obstacles import unsurvivable_times
+from fenceline.judge.timeline.operations import logged_operations
+from fenceline.judge.timeline.outages import ownership_outages, service_outages
+from fenceline.judge.timeline.ownership import owner_at
+from fenceline.judge.timeline.resources import all_resource_keys
+from fenceline.judge.timeline.views import current_views, stack_started_ns
+from fenceline.model.event import AgentStart, ConsideredFenced, DrbdDisk, EpisodeBegin, HostWait, Unclean, View
+from fenceline.model.impact import Impact
+from fenceline.model.topology import Topology
+from fenceline.model.verdict import Incident
+
+#: A little more than the client's timeout: a hanging service is visible by then.
+_VISIBLE_NS = 3 * SECOND // 2
+#: The harness waits this much longer than a limit, so that no error bound leaves the result open.
+_MARGIN_NS = SECOND // 2
+#: For how long a fault is watched that does harm by chance, such as packet loss.
+_CHANCE_S = 15.0
+#: For how long an operation or a resync is awaited. The log does not show the timeout of an operation.
+_LONGEST_NS = 300 * SECOND
+
+
+class Until(Enum):
+    """For what a wait is meant."""
+
+    FAULTS_SHOW = auto()  # a step must not be met merely because the faults have had no time
+    NEXT_STEP = auto()  # a later step may heal the faults, or may need a node or a replica as it is now
+    END = auto()
+
+
+@dataclass(frozen=True, slots=True)
+class Wait:
+    """Something that was seen to begin at ``since_ns``, and is awaited until ``due_ns`` at most."""
+
+    description: str
+    since_ns: int
+    due_ns: int
+    is_quiet_time: bool = False
+
+
+def quiet_s(topology: Topology) -> float:
+    """Return the quiet time: the longest of the timeouts for a lost member and for the return of a service."""
+    timers_s = [topology.stack.placement_s(topology, name) for name in topology.services]
+    if sbd := topology.fencing.sbd:
+        timers_s += [sbd.watchdog_timeout, sbd.delay_start]
+    return max(topology.stack.detection_s, *timers_s, 0.0) + FIRST_ACTION_S
+
+
+def waits(history: History, now_ns: int, until: Until) -> list[Wait]:
+    """Return what is still awaited at ``now_ns``, the end of ``history``. The list is empty if it has settled."""
+    found = [*_faults(history), *_fencings(history)]
+    if until is not Until.FAULTS_SHOW:
+        found += [*_outages(history, until), *_operations(history), *_starting_members(history)]
+        found += [*_resyncs(history, until), *_open_limits(history)]
+        if change := max(_changes(history), default=None):
+            changed_ns, what = change
+            quiet_ns = to_ns(quiet_s(history.topology))
+            description = f"{quiet_ns / SECOND:g} s of quiet after {what}"
+            found.append(Wait(description, changed_ns, changed_ns + quiet_ns, is_quiet_time=True))
+    return [wait for wait in found if wait.due_ns > now_ns]
+
+
+def should_be_quiet(history: History) -> bool:
+    """Return whether the faults at the end of ``history`` allow the cluster to come to rest."""
+    now_ns = history.log_end_ns
+    is_obstructed = any(unsurvivable_times(history, name).holds_at(now_ns) for name in history.topology.services)
+    return not (is_obstructed or _acts_by_chance(impact_at(history, now_ns)))
+
+
+def _acts_by_chance(impact: Impact) -> bool:
+    return bool(impact.lossy_links or impact.unstable_membership or impact.slower_for)
+
+
+def _changes(history: History) -> Iterator[tuple[int, str]]:
+    """Yield the time and a description of everything that changed since the cluster was ready."""
+    for record in fault_records(history):
+        yield record.injected_ns or record.span.start_ns, record.title
+        if record.span.end_ns < FOREVER:
+            yield record.span.end_ns, f"the end of {record.title}"
+    if _acts_by_chance(impact_at(history, history.log_end_ns)):
+        return  # it will not be quiet before that fault is healed
+    for ns, what in _observed_changes(history):
+        if history.ready_ns < ns < FOREVER:
+            yield ns, what
+
+
+def _observed_changes(history: History) -> Iterator[tuple[int, str]]:
+    yield from _resource_changes(history)
+    for held in history.held(POWER):
+        yield held.span.start_ns, f"a change of the power of {held.node}"
+    for node in history.topology.cluster_nodes:
+        for before, view in pairwise(history.of(View, node)):
+            if (before.ring, before.members, before.quorate) != (view.ring, view.members, view.quorate):
+                yield view.t_ns, f"a new membership on {node}"
+    for event in history.events_of("agent.start", "drbd.disk", "fenced", "scsi.key", "start.begin", "stop.begin"):
+        yield event.t_ns, f"the event {event.kind} on {event.node}"
+    for _, end in logged_operations(history):
+        if end:
+            yield end.t_ns, f"the {end.action} of {end.resource} on {end.on}"
+    for cleanup in history.events_of("cleanup", "manual"):
+        yield cleanup.t_ns, "a repair by hand"
+    for name in history.topology.services:
+        for outage in service_outages(history, name):
+            if outage.end_ns and outage.failed_share >= UNSTEADY_SHARE:
+                yield outage.end_ns, f"an outage of {name}"
+
+
+def _resource_changes(history: History) -> Iterator[tuple[int, str]]:
+    for held in history.held_any(all_resource_keys(history.topology)):
+        yield held.span.start_ns, f"the start of a resource on {held.node}"
+        yield held.span.end_ns, f"the loss of a resource on {held.node}"
+
+
+def _faults(history: History) -> Iterator[Wait]:
+    """Yield the timed faults that still run, and the lasting ones to which the cluster has not reacted."""
+    topology, stack = history.topology, history.topology.stack
+    reactions_ns = [held.span.start_ns for held in history.held_any(all_resource_keys(topology))]
+    reactions_ns += [event.t_ns for event in (*fencing_events(history), *history.events_of("fenced", "stop.begin"))]
+    for record in fault_records(history):
+        since_ns, impact = record.injected_ns, record.begin.impact
+        if since_ns is None or record.unconfirmed:
+            continue
+        if record.is_running_its_course:
+            yield Wait(f"{record.title}, which lasts {record.begin.lasts_s:g} s", since_ns, record.scheduled_end_ns)
+        if impact == Impact() or impact.affects_only_fencing:
+            continue
+        timeouts_s = [stack.detection_s + topology.fencing.max_delay_s]
+        if record.span.end_ns == FOREVER or record.begin.fault == COMMAND:
+            timeouts_s += [stack.monitor_s(topology, name) for name in topology.services]
+            timeouts_s += [stack.remote_timeout_s] if impact.unreachable_remotes else []
+        due_ns = since_ns + to_ns(max(timeouts_s) + impact.io_timeout_s + FIRST_ACTION_S)
+        reacted_ns = min((ns for ns in reactions_ns if ns > record.span.start_ns), default=FOREVER)
+        due_ns = min(due_ns, max(reacted_ns, since_ns) + _VISIBLE_NS)
+        if record.span.end_ns == FOREVER and _acts_by_chance(impact):
+            due_ns = max(due_ns, since_ns + to_ns(_CHANCE_S + stack.detection_s))
+        yield Wait(f"a reaction to {record.title}", since_ns, due_ns)
+
+
+def _fencings(history: History) -> Iterator[Wait]:
+    """Yield the fencings that a running member wants. One that a fault prevents would be retried for minutes."""
+    impact = impact_at(history, history.log_end_ns)
+    for target, wish in {wish.target: wish for wish in history.of(Unclean)}.items():
+        since = Span(wish.t_ns, history.log_end_ns)
+        is_done = any(claim.target == target for claim in history.of(ConsideredFenced, during=since))
+        is_prevented = target in unfenceable_nodes(history.topology, impact) or wish.node in impact.unable_to_fence
+        if history.ran_throughout(wish.node, since) and not (is_done or is_prevented):
+            yield Wait(f"the fencing of {target}", wish.t_ns, wish.t_ns + to_ns(fencing_within_s(history.topology)))
+
+
+def _operations(history: History) -> Iterator[Wait]:
+    for begin, end in logged_operations(history):
+        if end is None and history.ran_throughout(str(begin.node), Span(begin.t_ns, history.log_end_ns)):
+            yield Wait(f"the {begin.action} of {begin.resource} on {begin.on}", begin.t_ns, begin.t_ns + _LONGEST_NS)
+
+
+def _starting_members(history: History) -> Iterator[Wait]:
+    """Yield the machines that are booting, and the members that have started together and have no DC yet."""
+    topology, now_ns = history.topology, history.log_end_ns
+    for node in topology.nodes:
+        for boot in history.boots(node, Span(history.ready_ns))[-1:]:
+            if history.power_at(node, now_ns) == ON and not history.of(AgentStart, node, Span(boot.t_ns)):
+                yield Wait(f"the boot of {node}", boot.t_ns, boot.t_ns + to_ns(topology.boot_deadline))
+    elections = [decision for decision in history.decisions if decision.kind == "dc.elected"]
+    for node, view in current_views(history, now_ns).items():
+        since_ns = min((stack_started_ns(history, member, now_ns) for member in view.members), default=0)
+        is_elected = first_ns(each for each in elections if each.t_ns >= since_ns) < FOREVER
+        if view.quorate and since_ns > history.ready_ns and topology.stack.election_s and not is_elected:
+            due_ns = since_ns + to_ns(topology.stack.election_s + quiet_s(topology))
+            yield Wait(f"the election of a DC on {node}", since_ns, due_ns)
+
+
+def _resyncs(history: History, until: Until) -> Iterator[Wait]:
+    """Yield the DRBD resyncs. A step awaits only one after which a service could return to its first node."""
+    first_owners = {owner_at(history, name, history.ready_ns) for name in history.topology.services}
+    for (node, resource), state in {(each.node, each.resource): each for each in history.of(DrbdDisk)}.items():
+        is_running = history.ran_throughout(node, Span(state.t_ns, history.log_end_ns))
+        if state.replication == "SyncTarget" and is_running and (until is Until.END or node in first_owners):
+            yield Wait(f"the resync of {resource} to {node}", state.t_ns, state.t_ns + _LONGEST_NS)
+
+
+def _open_limits(history: History) -> Iterator[Wait]:
+    """Yield what an invariant requires within a time that is still running."""
+    limits: list[tuple[str, TimeLimit]] = []
+    for loss, limit in unfenced_losses(history):
+        limits.append((f"the fencing of {loss.lost}, which {loss.survivor} has lost", limit))
+    for failback in missing_failbacks(history):
+        limits.append((f"the failback of {failback.service} to {failback.preferred}", failback.limit))
+    for held, limit in pending_announcements(history):
+        limits.append((f"the announcement of {held.key[1]} by {held.node}", limit))
+    for description, limit in limits:
+        yield _timed(history, description, limit.start_ns, limit.certain_ns)
+    for node, due_ns in pending_step_downs(history):
+        yield Wait(f"the former leader {node} to step down", history.ready_ns, due_ns)
+
+
+def _outages(history: History, until: Until) -> Iterator[Wait]:
+    """Yield the outages that have not ended, each until its budget is certainly used up."""
+    for name in history.topology.services:
+        seen = [incidents(history, name), incidents_of(history, name, ownership_outages(history, name))]
+        seen += [routed_incidents(history, name), *endpoint_incidents(history, name).values()]
+        for incident in (each[-1] for each in seen if each and each[-1].end_ns is None):
+            if (left_s := _budget_left_s(history, incident, until)) is not None:
+                due_ns = history.end_ns + to_ns(left_s / incident.outages[-1].failed_share) + _MARGIN_NS
+                yield _timed(history, f"{name}, which is down", incident.start_ns, due_ns)
+
+
+def _budget_left_s(history: History, incident: Incident, until: Until) -> float | None:
+    """Return the downtime that would put the open ``incident`` over its budget, or None if waiting shows nothing."""
+    counted, share = counted_downtime(history, incident), incident.outages[-1].failed_share
+    if share < UNSTEADY_SHARE or (share < 1 and _acts_by_chance(impact_at(history, history.log_end_ns))):
+        return None
+    is_episode = bool(history.of(EpisodeBegin))
+    can_return = not unsurvivable_times(history, incident.service).holds_at(history.log_end_ns)
+    # Somebody's real service must not stay down for longer than the scenario says.
+    is_unexpected = until is Until.END and counted.is_growing and not is_episode and history.topology.is_disposable
+    if not (can_return or is_unexpected):
+        return None
+    used_s = counted.seconds - counted.undecided_s if counted.is_growing else incident.seconds
+    budgets = 2 if is_episode else 1  # so that a baseline can tell a late return from none
+    return budgets * budget_s(history, incident) + counted.error_s - used_s
+
+
+def _timed(history: History, description: str, since_ns: int, due_ns: int) -> Wait:
+    """Return a wait for a time limit. The judge blames the cluster only for an excess beyond the host's delay."""
+    delay_ns = to_ns(host_delay_s(history.of(HostWait), Span(since_ns, history.log_end_ns)))
+    if delay_ns:  # an overloaded host adds delay as fast as time passes, so the limit is at most doubled
+        due_ns += min(delay_ns, due_ns - since_ns) + _MARGIN_NS
+    return Wait(description, since_ns, due_ns)
