@@ -27,6 +27,7 @@ from fenceline.model.verdict import Harm
 from fenceline.scenario.context import ScenarioContext
 from fenceline.scenario.step_requirements import detects, needs
 from fenceline.scenario.watcher import Watcher, await_recovery
+from fenceline.scenario.windows import Check
 from fenceline.stacks.capabilities import FENCER
 from fenceline.stacks.state import ClusterState
 
@@ -100,7 +101,7 @@ def loses_quorum(context: ScenarioContext, node: str, seconds: str) -> None:
 @needs("quorum")
 @detects(Harm.DOWNTIME)
 def survivors_have_quorum(context: ScenarioContext) -> None:
-    cluster, since_ns = context.cluster, context.windows.current().since_ns
+    cluster, since_ns = context.cluster, context.windows.current(Check()).since_ns
 
     def problem() -> str:
         # A fenced node that is back within seconds is not a survivor. It has joined Corosync, but not yet Pacemaker.

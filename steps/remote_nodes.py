@@ -10,6 +10,7 @@ from fenceline.judge.timeline.impairment import impact_at
 from fenceline.model.event import Status, events_of
 from fenceline.scenario.context import ScenarioContext
 from fenceline.scenario.step_requirements import injects
+from fenceline.scenario.windows import Check
 
 
 @when(phrase(r"the member with the connection to <node> goes into standby"))
@@ -36,7 +37,7 @@ def held_by_another(context: ScenarioContext, node: str, seconds: str) -> None:
 
 def _holder_before_fault(context: ScenarioContext, remote: str) -> str:
     for status in reversed(events_of(Status, context.run.log.events())):
-        if status.t_ns <= context.windows.current().earliest_ns:
+        if status.t_ns <= context.windows.current(Check()).earliest_ns:
             for resource in status.resources:
                 if resource["name"] == remote and resource["nodes"]:
                     return resource["nodes"][0]

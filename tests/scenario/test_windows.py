@@ -4,6 +4,8 @@ from __future__ import annotations
 
 import contextlib
 import itertools
+import re
+from pathlib import Path
 from types import SimpleNamespace
 
 import pytest
@@ -13,12 +15,15 @@ from fenceline.core.errors import CheckFailed, FaultError
 from fenceline.faults import FAULTS
 from fenceline.judge import History
 from fenceline.judge.expectations.decision import check_steps
+from fenceline.model.event import Expectation, events_of
 from fenceline.model.impact import Impact
 from fenceline.model.verdict import Verdict
 from fenceline.report.viewer.tracks import step_bars
-from fenceline.scenario.windows import Change
+from fenceline.scenario.windows import Change, Check
+from tests.steps.test_fault_effects import reply
 
 _CHANGES = {"fault": Change.FAULT, "heal": Change.HEAL, "command": Change.COMMAND}
+RECOVERY = Check(recovered="")
 
 
 def run(context, steps: str) -> None:
@@ -33,7 +38,7 @@ def run(context, steps: str) -> None:
             with context.windows.acting(change) if change else contextlib.nullcontext():
                 context.clock.sleep(1)
             if text.startswith("then"):
-                context.windows.note_expectation(text.removeprefix("then "), "" if text == "then" else None)
+                context.windows.note_check(RECOVERY if text == "then" else Check(text.removeprefix("then ")))
 
 
 @pytest.mark.parametrize(
@@ -43,14 +48,18 @@ def run(context, steps: str) -> None:
         ("fault 1, wait, command", "fault 1"),
         ("fault 1, wait, fault 2", "fault 1"),
         ("fault 1, wait, heal 1", "fault 1"),
-        ("command, wait, fault 1", "command"),
+        ("command, wait, fault 1", "fault 1"),
+        ("given:command, wait, fault 1", "fault 1"),
+        ("fault 1, then, command, wait, fault 2", "fault 2"),
+        ("fault 1, then, command, wait, heal 1", "command"),
+        ("fault 1, then, heal 1, command, fault 2", "heal 1"),
         ("fault 1, then, fault 2", "fault 2"),
         ("fault 1, then, wait, heal 1", "heal 1"),
         ("fault 1, then quorum, fault 2", "fault 1"),
         ("fault 1, then quorum, wait, heal 1", "fault 1"),
         ("fault 1, then fenced, fault 2", "fault 2"),
         ("fault 1, then, fault 2, then quorum, fault 3", "fault 2"),
-        ("command 1, then quorum, fault 1", "command 1"),
+        ("command 1, then quorum, fault 1", "fault 1"),
         ("fault 1, then, wait", "fault 1"),
         ("fault 1, then, command", "fault 1"),
         ("command 1, then, command 2", "command 1"),
@@ -62,7 +71,7 @@ def run(context, steps: str) -> None:
 )
 def test_a_window_starts_at_the_first_action_of_its_phase(context, steps, since):
     run(context, steps)
-    assert context.windows.current("fenced").since == since
+    assert context.windows.current(Check("fenced")).since == since
 
 
 @pytest.mark.parametrize(
@@ -75,8 +84,8 @@ def test_a_window_starts_at_the_first_action_of_its_phase(context, steps, since)
 )
 def test_the_deadline_of_a_state_starts_at_a_later_healing(context, steps, since):
     run(context, steps)
-    assert context.windows.current("in sync", is_state=True).since == since
-    assert context.windows.current("in sync", has_deadline=False, is_state=True).since == steps.partition(",")[0]
+    assert context.windows.current(Check("in sync", is_state=True)).since == since
+    assert context.windows.current(Check("in sync", has_deadline=False, is_state=True)).since == steps.partition(",")[0]
 
 
 @pytest.mark.parametrize("is_state", [False, True])
@@ -84,7 +93,7 @@ def test_no_other_then_step_or_wait_moves_a_window(context, is_state):
     def since(steps) -> str:
         context.windows.restart()
         run(context, ", ".join(steps))
-        return context.windows.current("fenced", is_state=is_state).since
+        return context.windows.current(Check("fenced", is_state=is_state)).since
 
     for kinds in itertools.product(("fault", "heal", "command", "then"), repeat=3):
         steps = ["fault 0", *(kind if kind == "then" else f"{kind} {number}" for number, kind in enumerate(kinds, 1))]
@@ -101,17 +110,17 @@ def test_a_name_that_fits_several_steps_is_refused(context):
 def test_healing_nothing_starts_no_window(context):
     scenario = Scenario(context, lambda: None)
     scenario.step("When I put the standby into standby for 5 seconds")
-    context.windows.note_expectation("fails over", "")
+    context.windows.note_check(RECOVERY)
     scenario.step("When all faults are healed")
-    assert "into standby" in context.windows.current("relocates").since
+    assert "into standby" in context.windows.current(Check("relocates")).since
 
 
 @pytest.mark.parametrize(("words", "seconds_ago"), [("FAULT 1", 4), ("wait", 2), ("fault 2", 1)])
 def test_a_named_action_counts_from_its_start_and_a_named_wait_from_its_end(context, words, seconds_ago):
     run(context, "fault 1, wait, then, fault 2")
     with context.counting_from(words):
-        assert context.windows.current().since_ns == pytest.approx(context.clock.ago(seconds_ago), abs=1e7)
-    assert context.windows.current().since == "fault 2"
+        assert context.windows.current(Check()).since_ns == pytest.approx(context.clock.ago(seconds_ago), abs=1e7)
+    assert context.windows.current(Check()).since == "fault 2"
 
 
 def test_a_window_cannot_start_at_a_step_that_is_not_there(context):
@@ -171,7 +180,7 @@ def test_what_must_never_happen_covers_all_of_a_named_step(context):
                 context.clock.sleep(5)
     context.run.log.add(events.PoweredOff(t_ns=context.clock.ago(19), node="rs-01", why="fence"))
     with context.counting_from("rolling"):
-        assert context.windows.current().since_ns == pytest.approx(context.clock.ago(5), abs=1e7)
+        assert context.windows.current(Check()).since_ns == pytest.approx(context.clock.ago(5), abs=1e7)
         with pytest.raises(CheckFailed, match="rs-01 was fenced"):
             Scenario(context).expect_not_fenced()
 
@@ -251,15 +260,15 @@ def test_a_second_failure_after_a_rejoin_has_its_own_window(context):
     run(context, "fault 1, then, heal 1")
     Scenario(context).step("Then rs-01 rejoins the cluster within 60 seconds")
     run(context, "wait, fault 2")
-    assert context.windows.current("fails over").since == "fault 2"
+    assert context.windows.current(Check("fails over")).since == "fault 2"
 
 
 def test_a_step_about_one_service_ends_no_phase_of_another(context):
     run(context, "fault 1")
-    context.windows.note_expectation("stays: app", "app")
+    context.windows.note_check(Check("answers: app", recovered="app"))
     run(context, "fault 2")
-    assert context.windows.current("fails over: web", phases=["web"]).since == "fault 1"
-    assert context.windows.current("fails over: app", phases=["app"]).since == "fault 2"
+    assert context.windows.current(Check("fails over: web", service="web")).since == "fault 1"
+    assert context.windows.current(Check("fails over: app", service="app")).since == "fault 2"
 
 
 @pytest.mark.parametrize(("healed", "since"), [("harmless", "fault"), ("harmful", "heal")])
@@ -270,4 +279,99 @@ def test_healing_a_harmless_fault_gives_a_state_no_more_time(context, monkeypatc
         context.faults.inject("standby", node="rs-02")
     with context.steps.running("when", "heal"):
         context.faults.heal({"harmless": "standby", "harmful": "network-cut"}[healed])
-    assert context.windows.current("DRBD role", is_state=True).since == since
+    assert context.windows.current(Check("DRBD role", is_state=True)).since == since
+
+
+@pytest.fixture
+def ticking(context):
+    """Let the agents of running machines report, so that a boot is confirmed."""
+
+    def tick() -> None:
+        for node in filter(context.cluster.is_running, context.cluster.topology.nodes):
+            context.run.log.record("guest", node, "tick")
+
+    with context.clock.every(0.5, tick):
+        yield
+
+
+def documented_examples() -> list:
+    text = (Path(__file__).parents[2] / "docs/explanation/judging.md").read_text()
+    rows = re.findall(r"^\| (.+) \| (`When .+`) \| `(.+)` \|$", text, re.MULTILINE)
+    return [pytest.param(re.findall("`(.+?)`", steps), since, id=title) for title, steps, since in rows]
+
+
+def test_the_documentation_has_five_examples():
+    assert len(documented_examples()) == 5
+
+
+@pytest.mark.parametrize(("steps", "since"), documented_examples())
+@pytest.mark.usefixtures("ticking")
+def test_a_deadline_starts_where_the_documentation_says(context, steps, since):
+    scenario = Scenario(context, lambda: None)
+    reply(context, "rs-01")
+    for step in steps:
+        with contextlib.suppress(CheckFailed):  # this cluster does not react
+            scenario.step(step)
+    last = events_of(Expectation, context.run.log.events())[-1]
+    assert (last.text, last.since) == (steps[-1], since)
+
+
+def serving(context, down_from_s: float, down_until_s: float):
+    """Record replies from rs-01, then an outage between two times from now, and then replies from rs-02."""
+    started_at = context.clock.now()
+
+    def probe() -> None:
+        elapsed_s = context.clock.now() - started_at
+        if elapsed_s < down_from_s:
+            reply(context, "rs-01")
+        else:
+            reply(context, None if elapsed_s < down_until_s else "rs-02")
+
+    return context.clock.every(0.05, probe)
+
+
+@pytest.mark.parametrize("keyword", ["Given", "When", "Python"])
+def test_starting_a_load_starts_no_deadline(context, keyword):
+    scenario = Scenario(context, lambda: None)
+    with serving(context, 20, 28):
+        if keyword == "Python":
+            scenario.run("the standby", "start-load")
+        else:
+            scenario.step(f'{keyword} the command "start-load" is run on the standby')
+        scenario.sleep(20)
+        scenario.inject("power-off", node="the active node")
+        scenario.expect_failover("the standby", within_s=10)
+        with pytest.raises(CheckFailed, match="within 5 s of .*power-off"):
+            scenario.expect_failover("the standby", within_s=5)
+
+
+def test_a_command_that_took_the_service_down_starts_the_deadline(context):
+    scenario = Scenario(context, lambda: None)
+    with serving(context, 1, 22):
+        scenario.run("the active node", "killall corosync")
+        scenario.sleep(20)
+        scenario.step("When the standby is put into standby")
+        with pytest.raises(CheckFailed, match="within 10 s of .*killall"):
+            scenario.expect_failover(within_s=10)
+
+
+def test_what_must_never_happen_covers_the_preparation(context):
+    run(context, "command 1")
+    context.cluster.machines["rs-01"].reset("fence")
+    run(context, "fault 1")
+    with pytest.raises(CheckFailed, match='rs-01 was fenced.*"command 1"'):
+        Scenario(context).expect_not_fenced()
+
+
+@pytest.mark.parametrize(("node", "verdict"), [("the storage host", Verdict.PASS), ("the standby", Verdict.FAIL)])
+@pytest.mark.usefixtures("ticking")
+def test_downtime_before_a_healing_counts_only_if_the_service_could_run(context, node, verdict):
+    scenario = Scenario(context, lambda: None)
+    with serving(context, 1, 25):
+        scenario.sleep(1)
+        scenario.step(f"When the power of {node} is cut")
+        scenario.sleep(20)
+        scenario.step(f"When {node} is switched on")
+        with contextlib.suppress(CheckFailed):
+            scenario.step('Then "web" answers within 15 seconds')
+    assert steps_result(context).verdict is verdict

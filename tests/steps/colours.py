@@ -12,7 +12,7 @@ from pytest_bdd.steps import step_function_context_registry
 from fenceline.judge import INVARIANTS, History, check
 from fenceline.model.event import NOW, RecordsRead, events_of
 from fenceline.model.verdict import CheckResult
-from fenceline.scenario.windows import Action, Change
+from fenceline.scenario.windows import Action, Change, Check
 from fenceline.steps.invariants import invariant_step
 
 SOON = "0.2"
@@ -38,12 +38,12 @@ def invariant_holds(name):
 def acted(context, change: Change = Change.FAULT, seconds_ago: float = 0.0) -> None:
     """Note an action of a When step that is called "the fault"."""
     ns = context.clock.ago(seconds_ago) if seconds_ago else context.clock.now_ns()
-    context.windows._groups[-1].append(Action("the fault", ns, ns, change))
+    context.windows._actions.append(Action("the fault", ns, ns, change))
 
 
 def fault_was(context, seconds_ago: float) -> None:
     """Start a new window in the past."""
-    context.windows.start_phase()
+    context.windows.note_check(Check(recovered=""))
     acted(context, seconds_ago=seconds_ago)
 
 

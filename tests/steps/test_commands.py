@@ -14,8 +14,9 @@ from fenceline.judge import History, judge
 from fenceline.judge.exemptions.scenario import manual_changes
 from fenceline.judge.expectations import invariants
 from fenceline.judge.expectations.predicates import Observation
+from fenceline.model.event import FaultBegin, events_of
 from fenceline.model.impact import Impact
-from fenceline.model.load import load_topology
+from fenceline.model.load import load_topology, load_with_overrides
 from fenceline.model.verdict import Verdict
 from fenceline.observe.node_logs import NodeLogs
 from fenceline.scenario.manual_actions import manual_action
@@ -59,6 +60,27 @@ def test_a_command_hides_nothing_about_a_fault(context, command_at):
         for events in (log.events, [*log.events, *added])
     )
     assert actual == expected >= {"failover budget", "fenced only for cause", "lost member is fenced"}
+
+
+def recorded_faults(topology, node: str) -> list[FaultBegin]:
+    added = []
+    log = SimpleNamespace(clock=SimpleNamespace(now_ns=lambda: logs.ns(5)), events=list, add=added.append)
+    with manual_action(log, topology, node, "start-load"):
+        pass
+    return events_of(FaultBegin, added)
+
+
+def test_a_command_on_a_client_machine_is_no_fault():
+    topology = load_with_overrides("web-iscsi", (), {"nodes": {"app": {"role": "client"}}}, "the test")
+    assert recorded_faults(topology, "app") == []
+    (on_storage,) = recorded_faults(topology, topology.nodes_with("storage")[0])
+    assert on_storage.impact.victims == set(topology.service_nodes)
+
+
+def test_a_command_on_the_probed_client_excuses_no_fencing():
+    topology = load_topology("ha-nfs")
+    (fault,) = recorded_faults(topology, topology.nodes_with("client")[0])
+    assert fault.impact == Impact(disturbed=frozenset(topology.services)) and not fault.is_manual
 
 
 def test_a_when_command_that_fails_makes_the_run_invalid(context):

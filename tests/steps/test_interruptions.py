@@ -7,6 +7,7 @@ import pytest
 from fenceline.core.errors import ClusterError, FaultError, Undecided
 from fenceline.model.load import load_with_overrides
 from fenceline.model.verdict import Verdict
+from fenceline.scenario.windows import Check
 from fenceline.steps import interruptions, waiting
 from tests.cluster.services_helpers import answers
 from tests.fakes import make_cluster, make_context
@@ -118,9 +119,11 @@ def test_reply_from_a_second_node_is_an_interruption(context):
 
 
 def test_time_passes_and_changes_nothing(context):
-    before, started_at = context.windows.current(), context.clock.now()
+    before, started_at = context.windows.current(Check()), context.clock.now()
     green(waiting.time_passes, context, "30")
-    assert context.clock.now() - started_at == pytest.approx(30, abs=0.01) and context.windows.current() == before
+    assert (
+        context.clock.now() - started_at == pytest.approx(30, abs=0.01) and context.windows.current(Check()) == before
+    )
 
 
 def test_fault_is_over_needs_a_time_limited_fault(context):

@@ -24,9 +24,8 @@ _INTRODUCTION = """\
 This page lists every step that a scenario can use, by topic. Words in capitals are [placeholders](#placeholders).
 [Faults](faults.md) describes what each fault does, and [Extend Fenceline](../how-to/extend.md) shows how to add a step.
 
-- **A window** starts at the first action since a `Then` step last expected a running service, a recovery, or the same
-  thing. Only the deadline of a state starts at a later healing. To name another step, add `, counted from "WORDS"`.
-  "Within N seconds" counts from there, and so do `nobody is fenced` and `was not interrupted`.
+- **A deadline** starts at the first fault or healing since a step saw a recovery, or checked the same thing. After a
+  healing, the deadline of a state starts at that healing. To name another step, add `, counted from "WORDS"`.
   [How a run is judged](../explanation/judging.md#expectations) has the details.
 - **A `When` step that describes a state**, such as `the replica is 10 blocks behind within 30 seconds`, does not cause
   that state. It only waits for it.
@@ -177,7 +176,9 @@ _TOPICS = {
     _COMMANDS: "A command runs as root in a shell. In a `Given` or `When` step it must succeed, and is recorded as a "
     "manual action, which may interrupt each service once. If the cluster is not reacting to a fault, it may also "
     "place services anywhere and get nodes fenced. That ends with the next fault. The failover budget and the safety "
-    "invariants always apply, so declare an expected outage if the command stops a service. In a `Then` step the "
+    "invariants always apply, so declare an expected outage if the command stops a service. A command on a machine "
+    "with the role `client` is no fault: it may interrupt only a service that is probed through that machine. Say how "
+    "long to watch its effects, as in `nobody is fenced for 1 minute`. In a `Then` step the "
     "command must change nothing, and a check of its output also requires exit status 0. The steps about logs search "
     "the cluster logs, the journal and the kernel log since the cluster was ready, each line as `PROGRAM: MESSAGE` "
     "and as `PROGRAM: LEVEL: MESSAGE`. They see the first 3000 characters of a line, and no `info` lines of "

@@ -11,6 +11,7 @@ from fenceline.api.scenario import Scenario
 from fenceline.api.step_patterns import phrase, step_decorator
 from fenceline.model.verdict import Harm
 from fenceline.scenario.context import ScenarioContext
+from fenceline.scenario.windows import Check
 
 F = TypeVar("F", bound=Callable[..., None])
 
@@ -28,7 +29,7 @@ def _decorator(
             __tracebackhide__ = True
             function(Scenario(context), **arguments)
             if keyword == "then":
-                context.windows.close_group()
+                context.windows.note_check(Check())
 
         vars(step).update(needs=needs, harm=harm)
         step_decorator(keyword, phrase(text), stacklevel=3)(step)

@@ -30,6 +30,7 @@ from fenceline.scenario.context import ScenarioContext
 from fenceline.scenario.feature_checks import read_step
 from fenceline.scenario.step_requirements import argument_checker, detected_harm, required_capabilities
 from fenceline.scenario.watcher import Sampler, Watcher, wait_for_requests
+from fenceline.scenario.windows import Check
 from fenceline.stacks.capabilities import missing_capabilities_reason
 
 P = ParamSpec("P")
@@ -54,7 +55,7 @@ def _step(
                     step.enter_context(allure.step(text))
                     step.enter_context(context.steps.running(kind, text))
                 if kind == "then":
-                    step.callback(self._context.windows.close_group)
+                    step.callback(self._context.windows.note_check, Check())
                 if any(isinstance(value, float) and math.isnan(value) for value in (*args, *kwargs.values())):
                     raise FaultError("NaN is no limit: nothing exceeds it")
                 return method(self, *args, **kwargs)
@@ -365,7 +366,7 @@ class Scenario:
         if cls is LoggedLine:
             raise FaultError("to wait for a line, use expect_log_line")
         what = f"the event {cls.__name__}"
-        log, earliest_ns = self._context.run.log, self._context.windows.current(what).earliest_ns
+        log, earliest_ns = self._context.run.log, self._context.windows.current(Check(what)).earliest_ns
 
         def wanted() -> E | None:
             return next(
@@ -388,7 +389,7 @@ class Scenario:
         if within_s is not None and not present:
             raise FaultError("a line that must not appear has no deadline: remove within_s")
         what = f'{"a" if present else "no"} line with "{pattern}" in the log of {name or "any node"}'
-        earliest_ns = None if within_s is None else context.windows.current(what).earliest_ns
+        earliest_ns = None if within_s is None else context.windows.current(Check(what)).earliest_ns
 
         def look() -> str | Event:
             silent = wait_for_lines(context, name) if within_s is None else []

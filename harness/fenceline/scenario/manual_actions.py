@@ -20,13 +20,22 @@ def manual_action(log: EventLog, topology: Topology, node: str, command: str) ->
 
     It may interrupt each service once, within the failover budget. In a cluster that is not reacting to any fault, it
     may also place services anywhere and get nodes fenced. Otherwise it would hide how the cluster handles that fault.
+
+    A command on a client machine is no fault. It may only interrupt the services that are probed through that machine.
     """
     now_ns = log.clock.now_ns()
-    is_alone = all(
-        cause.record.begin.fault == COMMAND for cause in causes_of(History(log.events(), topology)).active_at(now_ns)
-    )
+    if node in topology.nodes_with("client") and node not in topology.stack.pinged:
+        is_alone = False
+        disturbed = [name for name, each in topology.services.items() if each.client and each.client.node == node]
+    else:
+        causes = causes_of(History(log.events(), topology)).active_at(now_ns)
+        is_alone = all(cause.record.begin.fault == COMMAND for cause in causes)
+        disturbed = list(topology.services)
+    if not disturbed:
+        yield
+        return
     impact = Impact(
-        disturbed=frozenset(topology.services),
+        disturbed=frozenset(disturbed),
         victims=frozenset(topology.service_nodes if is_alone else ()),
         unstable_membership=is_alone,
     )

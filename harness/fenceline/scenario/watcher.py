@@ -12,13 +12,15 @@ from fenceline.core.errors import ClusterSilent, FaultError, FencelineError, Tim
 from fenceline.judge.expectations.decision import Outcome, decide
 from fenceline.judge.expectations.predicates import PREDICATES, Mode, Watch
 from fenceline.judge.timeline.history import History
-from fenceline.judge.timeline.intervals import to_ns
+from fenceline.judge.timeline.intervals import FOREVER, to_ns
+from fenceline.judge.timeline.outages import service_outages
 from fenceline.judge.timeline.requests import DIRECT, SLOW_NS, WRITES
 from fenceline.model.event import Event, Expectation, Request, Sample
 from fenceline.model.verdict import Verdict
 from fenceline.observe.appends import APPEND_TIMEOUT_S
 from fenceline.scenario.context import ScenarioContext
 from fenceline.scenario.step_log import NotDecided, NotMet
+from fenceline.scenario.windows import Check
 
 #: An event may reach the log this long after it happened.
 _EVENT_DELAY_NS = SECOND // 2
@@ -34,8 +36,6 @@ _CHANGES = (
     *("power.", "bmc.", "scsi.key", "agent.start", "fault.healed"),
     *("quorum", "mount", "address", "arp.sent", "listen", "leader", "drbd.role", "drbd.disk"),
 )
-#: The phase that all expectations with a deadline are part of.
-_DEADLINES = "all deadlines"
 
 #: Returns what is wrong, or "" if nothing is. It may instead return the event that shows since when all is well.
 Sampler = Callable[[], str | Event]
@@ -67,19 +67,7 @@ class Watcher:
         self._context, self._log, self._clock = context, context.run.log, context.clock
         self._predicate, self._look = PREDICATES[predicate], look
         self._has_deadline = self._predicate.mode is Mode.EVENTUALLY and seconds is not None
-        service = arguments.get("service", "")
-        # All samples have the same predicate. That one node was spared says nothing about another.
-        about = service if self._predicate.mode is Mode.EVENTUALLY else sorted(arguments.items())
-        self._subject = arguments.get("what", f"{predicate}: {about}")
-        # That a service has not reacted says nothing about the cluster's other reactions, such as a fencing.
-        phases = [service or context.service, f"{service} undisturbed"]
-        phase = service if self._predicate.mode is Mode.EVENTUALLY else phases[1]
-        if predicate == "recovered":  # a When step that waits for it must hide nothing from a later "never"
-            phase = _DEADLINES if context.windows.is_acting else ""
-        if self._has_deadline:
-            phases.append(_DEADLINES)
-        self._phase = phase if self._predicate.ends_phase else None
-        is_state = self._predicate.watch is not Watch.NO_LONGER
+        self._check = self._as_check(predicate, arguments)
         self._expectation = Expectation(
             id=next(context.expectation_ids),
             text=context.steps.text or predicate,
@@ -89,8 +77,37 @@ class Watcher:
             seconds=seconds,
             begun_ns=self._clock.now_ns(),
             harm=self._predicate.harm,
-            **asdict(context.windows.current(self._subject, self._has_deadline, is_state, phases)),
+            **asdict(context.windows.current(self._check, self._was_down)),
         )
+
+    def _as_check(self, predicate: str, arguments: dict[str, Any]) -> Check:
+        service, is_eventual = arguments.get("service", ""), self._predicate.mode is Mode.EVENTUALLY
+        # All samples have the same predicate. That one node was spared says nothing about another.
+        about = service if is_eventual else sorted(arguments.items())
+        recovered = None
+        if predicate == "recovered":
+            recovered = ""
+        elif self._predicate.ends_phase and is_eventual:
+            recovered = service
+        return Check(
+            subject=arguments.get("what", f"{predicate}: {about}"),
+            service=service,
+            main_service=self._context.service,
+            has_deadline=self._has_deadline,
+            is_state=self._predicate.watch is not Watch.NO_LONGER,
+            shows_running=self._predicate.ends_phase,
+            recovered=recovered,
+            is_awaited=predicate == "recovered" and self._context.windows.is_acting,
+        )
+
+    def _was_down(self, ns: int) -> bool:
+        """Return whether the step's service was in an outage at ``ns`` that had certainly begun earlier."""
+        history = History(self._log.complete_events(), self._context.cluster.topology)
+        for outage in service_outages(history, self._check.service or self._check.main_service):
+            begun_ns = outage.start_ns + to_ns(outage.plus_minus) + SECOND
+            if begun_ns < ns < (outage.end_ns or FOREVER):
+                return True
+        return False
 
     def sampling(self, sampler: Sampler) -> Watcher:
         """Record a ``Sample`` of ``sampler`` at each look."""
@@ -127,7 +144,7 @@ class Watcher:
             return
         expectation, outcome = self._wait_for_deadline() if self._has_deadline else self._wait_out()
         self._log.add(expectation)
-        self._context.windows.note_expectation(self._subject, self._phase)
+        self._context.windows.note_check(self._check)
         if outcome.verdict is Verdict.PASS:
             self._context.progress(outcome.message)
             return

@@ -1,19 +1,20 @@
 """Where the window of an expectation starts.
 
-It starts at the first action since a Then step last expected a running service, a recovery, or the same thing as now.
-Only deadlines start later: after a When step has awaited a recovery, and for a state at a later healing. The scenario
-can name another step. Other Then steps, waits, commands alone, scheduled steps, the end of a timed fault and the
-cluster's behaviour have no part in this.
+A deadline starts at the first fault or healing since a step saw a recovery, or checked the same thing. If the scenario
+has healed a fault after its last one, the deadline of a state starts at that healing. ``docs/explanation/judging.md``
+has examples.
+
+A scenario is a list of actions, and of the checks between them. The *phase* of a check is the actions that it is about:
+those since the last check that settles it.
 """
 
 from __future__ import annotations
 
 import contextlib
 import re
-from collections.abc import Collection, Iterator
+from collections.abc import Callable, Iterator
 from dataclasses import dataclass
 from enum import Enum, auto
-from itertools import chain, takewhile
 
 from fenceline.core.errors import FaultError
 from fenceline.observe.log import EventLog
@@ -37,6 +38,43 @@ class Action:
     start_ns: int
     end_ns: int
     change: Change | None = None
+
+
+@dataclass(frozen=True)
+class Check:
+    """What a step expects, as far as the windows depend on it.
+
+    Attributes:
+        subject: It is equal for two steps that expect the same.
+        service: The service that the step names, if any.
+        main_service: The service of the scenario.
+        is_state: The step expects a state, and not an event.
+        shows_running: It expects ``service`` to run.
+        recovered: The service whose recovery it waits for, or "" for the whole cluster.
+        is_awaited: It is a Given or When step that waits for the cluster's recovery.
+    """
+
+    subject: str = ""
+    service: str = ""
+    main_service: str = ""
+    has_deadline: bool = True
+    is_state: bool = False
+    shows_running: bool = False
+    recovered: str | None = None
+    is_awaited: bool = False
+
+    def repeats(self, earlier: Check) -> bool:
+        """Return whether an ``earlier`` step has expected the same."""
+        return bool(self.subject) and self.subject == earlier.subject
+
+    def is_settled_by(self, earlier: Check) -> bool:
+        """Return whether an ``earlier`` step has dealt with the actions before it, as far as this step is concerned."""
+        if earlier.is_awaited:  # it must hide nothing from a step such as "nobody is fenced"
+            return self.has_deadline
+        if earlier.recovered is not None:
+            return earlier.recovered in ("", self.service or self.main_service)
+        # That a service has not reacted says nothing about the cluster's other reactions, such as a fencing.
+        return self.repeats(earlier) or (earlier.shows_running and earlier.service == self.service)
 
 
 @dataclass(frozen=True)
@@ -65,22 +103,19 @@ class Windows:
         """Forget all steps so far: the cluster is ready now."""
         now_ns = self._log.clock.now_ns()
         self._start = Action("the start of the scenario", now_ns, now_ns)
-        #: The actions between two Then steps. Those of the Given steps are a group too.
-        self._groups: list[list[Action]] = [[]]
-        self._first_when: int | None = None  # the index of the first group after the Given steps
+        self._actions: list[Action] = []
+        #: Each check, with the number of actions before it.
+        self._checks: list[tuple[int, Check]] = []
+        self._given_count: int | None = None  # the number of actions before the first When step
         #: The actions of each Given or When step, or else its end.
         self._steps: list[list[Action]] = []
-        #: (index of a group, subject) for each phase. The subject "" starts a phase for all expectations.
-        self._phases: list[tuple[int, str]] = [(0, "")]
-        #: When each subject was last expected.
-        self._expected_ns: dict[str, int] = {}
         self._has_acted = False
 
     def begin_step(self, kind: str, text: str) -> None:
         """Note the start of a step of ``kind``: given, when, then, or "" for that of the step before."""
-        if kind == "when" and self._first_when is None:
-            self.start_phase()
-            self._first_when = len(self._groups) - 1
+        if kind == "when" and self._given_count is None:
+            self._given_count = len(self._actions)
+            self.note_check(Check(recovered=""))  # the Given steps have set the normal state
         self._kind, self._has_acted = kind or self._kind, False
         self._text = re.sub(r"^(Given|When|Then|And|But|\*) ", "", text)
 
@@ -95,21 +130,15 @@ class Windows:
         start_ns = self._log.clock.now_ns()
         yield
         if not IS_ANCHORED.get():
-            self._groups[-1].append(action := Action(self._text, start_ns, self._log.clock.now_ns(), change))
+            self._actions.append(action := Action(self._text, start_ns, self._log.clock.now_ns(), change))
             if not self._has_acted:
                 self._steps.append([])
             self._steps[-1].append(action)
             self._has_acted = True
 
-    def close_group(self) -> None:
-        """Note that the scenario has expected something, so that a later reaction must follow its next action."""
-        if self._groups[-1]:
-            self._groups.append([])
-
-    def start_phase(self, subject: str = "") -> None:
-        """Let the next fault or healing start a new window, for all expectations or those of a subject or service."""
-        self.close_group()
-        self._phases.append((len(self._groups) - 1, subject))
+    def note_check(self, check: Check) -> None:
+        """Note that a step has just expected something."""
+        self._checks.append((len(self._actions), check))
 
     @property
     def is_setting_up(self) -> bool:
@@ -124,7 +153,7 @@ class Windows:
     @property
     def last_action(self) -> Action:
         """The latest action of any kind. When steps that wait for something look back to it."""
-        return next((group[-1] for group in reversed(self._groups) if group), self._start)
+        return self._actions[-1] if self._actions else self._start
 
     @contextlib.contextmanager
     def counting_from(self, origin: str | Action) -> Iterator[None]:
@@ -145,46 +174,65 @@ class Windows:
         finally:
             self._named = outer
 
-    def current(
-        self, subject: str = "", has_deadline: bool = True, is_state: bool = False, phases: Collection[str] = ()
-    ) -> Window:
-        """Return the window of an expectation about ``subject`` that is made now, and is part of these ``phases``."""
-        with_faults = [group for group in self._groups if _faults_and_heals(group)]
-        # Without any fault or healing, the first command is the only cause that there can be.
-        with_commands = [group for group in self._groups[self._first_when :] + self._groups if group]
-        group = [*with_faults[-1:], *with_commands, [self._start]][0]
-        actions = _faults_and_heals(group) or group[:1]
-        acted_ns = actions[-1].end_ns
+    def current(self, check: Check, was_down: Callable[[int], bool] = lambda ns: False) -> Window:
+        """Return the window of a ``check`` that is made now. ``was_down`` says whether its service was down then."""
+        phase = self._actions_since(check.is_settled_by)
+        # What happened before the last fault or the last check is no reaction to what the scenario did afterwards.
+        latest = _without_commands(self._actions_since(lambda earlier: True)) or phase
+        cause = next((action for action in reversed(latest) if action.change is Change.FAULT), latest[0])
+        acted_ns = latest[-1].end_ns
         if self._named:
             # A deadline may count from the end of a rolling restart, but what must never happen covers all of it.
-            heals = [action for action in self._named if action.change is Change.HEAL and has_deadline]
+            heals = [action for action in self._named if action.change is Change.HEAL and check.has_deadline]
             start = heals[-1] if heals else self._named[0]
             ns = start.start_ns
             return Window(start.text, ns, ns, max(acted_ns, start.end_ns), ns, is_named=True)
-        # What happened before the last fault is no reaction to it. Nor does one reaction meet an expectation again
-        # after a command.
-        cause = next((action for action in reversed(actions) if action.change is Change.FAULT), actions[0])
-        expected_ns, taken = self._expected_ns.get(subject), [action for each in self._groups for action in each]
-        repeated = [action for action in taken if expected_ns is not None and action.start_ns >= expected_ns]
-        earliest_ns = max(action.start_ns for action in (cause, *repeated[:1]))
-        first, *_ = phase = self._phase(group, {"", subject, *phases})
-        relevant = [action for action in phase if action.change in (Change.FAULT, Change.HEAL)]
-        heals = list(takewhile(lambda action: action.change is Change.HEAL, reversed(relevant)))
-        start = heals[-1] if heals and is_state and has_deadline else first
+        first = _first_cause(phase, was_down) if check.has_deadline else phase[0]
+        start = first
+        if check.is_state and check.has_deadline:
+            start = _final_healing(phase) or first
+        # One reaction does not meet the same expectation again after a command.
+        counts = [count for count, earlier in self._checks if check.repeats(earlier)]
+        since_then = self._actions[counts[-1] :] if counts else []
+        earliest_ns = max(action.start_ns for action in (start, cause, *since_then[:1]))
         later = self.last_action.text if self.last_action.text != start.text else ""
-        return Window(start.text, start.start_ns, max(earliest_ns, start.start_ns), acted_ns, first.start_ns, later)
+        return Window(start.text, start.start_ns, earliest_ns, acted_ns, first.start_ns, later)
 
-    def _phase(self, group: list[Action], subjects: set[str]) -> list[Action]:
-        """Return the actions from the start of the phase to the end of ``group``."""
-        last = next((index for index, each in enumerate(self._groups) if each is group), 0)
-        begin = max(index for index, each in self._phases if index <= last and each in subjects)
-        return list(chain(*self._groups[begin:last], group))
+    def _actions_since(self, is_meant: Callable[[Check], bool]) -> list[Action]:
+        """Return the actions up to the last fault or healing, since the last check before it that ``is_meant``.
 
-    def note_expectation(self, subject: str, phase: str | None = None) -> None:
-        """Note that a step has just expected ``subject``. It ends the ``phase`` of a service, or with "" all."""
-        self._expected_ns[subject] = self._log.clock.now_ns()
-        self.start_phase(subject if phase is None else phase)
+        Without any fault or healing, the first command is the only cause that there can be.
+        """
+        counts = [count for count, action in enumerate(self._actions, 1) if action.change is not Change.COMMAND]
+        if not counts:
+            commands = self._actions[self._given_count :] or self._actions
+            return commands[:1] or [self._start]
+        end = counts[-1]
+        begin = max((count for count, check in self._checks if count < end and is_meant(check)), default=0)
+        return self._actions[begin:end]
 
 
-def _faults_and_heals(actions: list[Action]) -> list[Action]:
-    return [action for action in actions if action.change not in (None, Change.COMMAND)]
+def _first_cause(phase: list[Action], was_down: Callable[[int], bool]) -> Action:
+    """Return the first action of ``phase``, apart from commands that only prepare a fault."""
+    if not any(action.change is Change.FAULT for action in phase):
+        return phase[0]
+    first = _without_commands(phase)[0]
+    # If the commands have taken the service down, a harmless fault would otherwise give it more time.
+    if first is not phase[0] and was_down(first.start_ns):
+        return phase[0]
+    return first
+
+
+def _final_healing(phase: list[Action]) -> Action | None:
+    """Return the first healing after the last fault of ``phase``, or None."""
+    healing = None
+    for action in phase:
+        if action.change is Change.FAULT:
+            healing = None
+        elif action.change is Change.HEAL and healing is None:
+            healing = action
+    return healing
+
+
+def _without_commands(actions: list[Action]) -> list[Action]:
+    return [action for action in actions if action.change is not Change.COMMAND]

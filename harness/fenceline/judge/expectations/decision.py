@@ -12,6 +12,7 @@ from fenceline.judge.expectations.predicates import PREDICATES, Mode, Observatio
 from fenceline.judge.timeline.history import History, first, once_per_run
 from fenceline.judge.timeline.incidents import incidents
 from fenceline.judge.timeline.intervals import IntervalSet, Span
+from fenceline.judge.timeline.obstacles import unsurvivable_times
 from fenceline.model.event import Declaration, Expectation, Step
 from fenceline.model.verdict import CheckResult, Verdict
 
@@ -67,8 +68,8 @@ def decide(history: History, expectation: Expectation) -> Outcome:
 def _earlier_downtime(history: History, expectation: Expectation) -> IntervalSet:
     """Return the downtime before the healing at which a window starts, which counts towards the service's deadline.
 
-    Otherwise the healing of a harmless fault would restart the deadline of a slow failover. Exempt time is left out,
-    and so is an outage that the scenario has declared.
+    Otherwise the healing of a harmless fault would restart the deadline of a slow failover. An expected outage is
+    left out, and so is the time in which the faults left the service no way to run.
     """
     is_declared = any(each.invariant == "failover budget" for each in history.of(Declaration))
     is_after_healing = expectation.phase_ns is not None and expectation.phase_ns < expectation.since_ns
@@ -77,7 +78,8 @@ def _earlier_downtime(history: History, expectation: Expectation) -> IntervalSet
         return IntervalSet()
     before = Span(expectation.phase_ns or 0, expectation.since_ns)
     so_far = incidents(history, service)
-    return IntervalSet(span for incident in so_far for span in counted_downtime(history, incident).spans) & [before]
+    downtime = IntervalSet(span for incident in so_far for span in counted_downtime(history, incident).spans)
+    return (downtime & [before]) - unsurvivable_times(history, service)
 
 
 @once_per_run
