@@ -9,7 +9,7 @@ import pytest
 from fenceline.diagnosis.result_text import headline, lead_text
 from fenceline.judge import History
 from fenceline.judge.expectations.decision import decide
-from fenceline.judge.pending import pending_items
+from fenceline.judge.settling import Until, waits
 from fenceline.judge.timeline.impairment import impact_at
 from fenceline.judge.verdict import judge
 from fenceline.model.event import EndpointReply, Expectation, Reply, repeatable_lines, trace_hash
@@ -207,7 +207,8 @@ def test_a_port_need_not_answer_at_every_address_but_that_is_said():
 def test_a_run_goes_on_while_a_further_port_is_down_within_its_budget():
     log = probed(with_front_ends({"https": "/"}), f"{VIP} port 443", (22, 99))
     assert log.check("every endpoint").verdict is Verdict.UNKNOWN
-    assert any("port 443" in item.description for item in pending_items(History(log.events, log.topology), ns(25)))
+    awaited = waits(History(log.events, log.topology), ns(25), Until.END)
+    assert "web, which is down" in [wait.description for wait in awaited]
 
 
 def test_a_report_opens_with_a_power_cut_of_another_machine():

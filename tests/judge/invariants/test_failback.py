@@ -6,7 +6,7 @@ from typing import Any
 
 import pytest
 
-from fenceline.judge.pending import pending_items
+from fenceline.judge.settling import Until, waits
 from fenceline.judge.timeline.history import History
 from fenceline.model.impact import Impact
 from fenceline.model.load import load_topology, load_with_overrides, parse_topology
@@ -135,12 +135,12 @@ def test_failback_between_faults_is_required_only_in_a_healthy_cluster(case, log
 def test_a_scenario_waits_for_the_failback():
     def awaited(log: Log, at: float) -> list[str]:
         events = [event for event in log.events if event.t_ns <= ns(at)]
-        return [item.description for item in pending_items(History(events, log.topology), ns(at))]
+        return [item.description for item in waits(History(events, log.topology), ns(at), Until.END)]
 
     log = failed_over().ticks(30, 90, A, B)
-    assert f"the return of web to {A}" in awaited(log, 40)
-    assert f"the return of web to {A}" not in awaited(log, 70)
-    assert f"the return of web to {A}" not in awaited(fail_back(log, 32), 40)
+    assert f"the failback of web to {A}" in awaited(log, 40)
+    assert f"the failback of web to {A}" not in awaited(log, 70)
+    assert f"the failback of web to {A}" not in awaited(fail_back(log, 32), 40)
 
 
 @pytest.mark.parametrize(

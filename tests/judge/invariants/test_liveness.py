@@ -7,7 +7,7 @@ import pytest
 from fenceline.faults import make_fault
 from fenceline.impacts.survivability import exemption_reason, legitimate_victims
 from fenceline.judge import History, is_survivable
-from fenceline.judge.pending import pending_items
+from fenceline.judge.settling import Until, waits
 from fenceline.judge.timeline.impairment import impact_at
 from fenceline.judge.timeline.intervals import FOREVER
 from fenceline.judge.verdict import judge
@@ -840,7 +840,7 @@ def test_an_unprobed_service_has_a_budget_too(back, end, verdict):
     result = log.check("failover budget")
     assert result.verdict is verdict, result.reason
     history = History(log.events, log.topology)
-    assert bool(pending_items(history, history.end_ns)) is (verdict is UNKNOWN)
+    assert bool(waits(history, history.end_ns, Until.END)) is (verdict is UNKNOWN)
 
 
 @pytest.mark.parametrize(

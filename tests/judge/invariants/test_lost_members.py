@@ -9,7 +9,7 @@ import pytest
 from fenceline.faults.admin.cluster_software import ComponentStop
 from fenceline.faults.admin.commands import ConfigChange
 from fenceline.judge.invariants.lost_members import unfenced_losses
-from fenceline.judge.pending import pending_items
+from fenceline.judge.settling import Until, waits
 from fenceline.judge.timeline.history import History
 from fenceline.model.impact import Impact
 from fenceline.model.load import parse_topology
@@ -174,7 +174,8 @@ def test_no_fencing_is_required_while_it_is_disabled():
     log, cluster_topology = without_standby(), topology(3)
     log.fault(3, "config-change", id=2, impact=ConfigChange("stonith-enabled", "false").impact(cluster_topology))
     assert log.end(100).check(NAME).verdict is PASS
-    assert not pending_items(History([event for event in log.events if event.t_ns < ns(50)], cluster_topology), ns(50))
+    history = History([event for event in log.events if event.t_ns < ns(50)], cluster_topology)
+    assert not waits(history, ns(50), Until.END)
 
 
 def test_a_node_that_stopped_its_resource_manager_cleanly_is_not_fenced():
@@ -288,7 +289,7 @@ def test_a_scenario_waits_for_the_fencing():
         events = [event for event in log.events if event.t_ns <= ns(at)]
         return [
             item.description
-            for item in pending_items(History(events, log.topology), ns(at))
+            for item in waits(History(events, log.topology), ns(at), Until.END)
             if item.description.startswith("the fencing")
         ]
 

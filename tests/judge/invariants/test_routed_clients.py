@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 from fenceline.judge import History
-from fenceline.judge.pending import pending_items
+from fenceline.judge.settling import Until, waits
 from fenceline.judge.timeline.outages import routed_outages
 from fenceline.judge.verdict import judge
 from fenceline.model.verdict import Verdict
@@ -132,26 +132,24 @@ def test_host_delay_makes_an_overrun_unknown_only_if_it_explains_it():
 
 
 def test_an_open_outage_is_waited_for_until_it_is_due_and_no_longer():
-    def waits(log, now=31):
+    def awaited(log, now=31):
         history = History(log.events, log.topology)
         return [
             (item.description, round((item.due_ns - history.start_ns) / 1e9))
-            for item in pending_items(history, ns(now))
-            if "router" in item.description
+            for item in waits(history, ns(now), Until.END)
+            if not item.is_quiet_time
         ]
 
-    assert waits(moved(30).routed_replies(10, 30, None)) == [("web, which does not answer clients behind a router", 41)]
-    assert waits(moved(30).routed_replies(10, 15, None).routed_replies(15.2, 60, B)) == []
-    assert waits(moved(30).routed_replies(10, 60, None), 42) == []
-    expected = moved(30).routed_replies(10, 30, None).add(0.3, "scenario", None, "expect", outage="web", why="so be it")
-    assert waits(expected) == []
+    assert awaited(moved(30).routed_replies(10, 30, None)) == [("web, which is down", 41)]
+    assert awaited(moved(30).routed_replies(10, 15, None).routed_replies(15.2, 60, B)) == []
+    assert awaited(moved(30).routed_replies(10, 60, None), 42) == []
 
 
 def test_waiting_until_the_deadline_decides_an_open_outage():
     """Regression: UNKNOWN for an outage of 30.2 s with an error bound of 0.25 s and a budget of 30 s."""
     log = moved(30).routed_replies(10, 60, None)
     history = History(log.events, log.topology)
-    due_s = [item.due_ns - history.start_ns for item in pending_items(history, ns(31))][0] / 1e9
+    due_s = max(wait.due_ns - history.start_ns for wait in waits(history, ns(31), Until.END)) / 1e9
     assert moved(30).routed_replies(10, due_s, None).end(due_s).check(CHECK).verdict is FAIL
 
 

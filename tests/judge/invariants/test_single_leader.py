@@ -7,7 +7,7 @@ import pytest
 from fenceline.core.clock import SECOND
 from fenceline.judge import History
 from fenceline.judge.exemptions.recovery_point import within_rpo
-from fenceline.judge.pending import pending_items
+from fenceline.judge.settling import Until, waits
 from fenceline.judge.timeline.outages import service_outages
 from fenceline.model.event import Append
 from fenceline.model.impact import Impact
@@ -51,9 +51,14 @@ def test_a_former_leader_must_step_down(case, build, verdict):
 
 def test_the_run_waits_until_a_former_leader_had_to_step_down():
     log = leads(leads(started(), 1, "e1"), 10, "e2").ticks(10, 12, "e1")
-    (item,) = pending_items(History(log.events, log.topology), 12 * SECOND)
-    assert item.description == "the former leader e1 to step down" and item.due_ns > 15 * SECOND
-    assert not pending_items(History(leads(log, 12, "e1", False).events, log.topology), 12 * SECOND)
+
+    def deadlines() -> dict[str, int]:
+        awaited = waits(History(log.events, log.topology), 12 * SECOND, Until.END)
+        return {wait.description: wait.due_ns for wait in awaited}
+
+    assert deadlines()["the former leader e1 to step down"] > 15 * SECOND
+    leads(log, 12, "e1", False)
+    assert "the former leader e1 to step down" not in deadlines()
 
 
 @pytest.mark.parametrize(

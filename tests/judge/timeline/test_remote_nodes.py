@@ -7,10 +7,11 @@ import pytest
 from fenceline.faults import make_fault
 from fenceline.impacts.survivability import legitimate_victims
 from fenceline.judge import History
-from fenceline.judge.pending import pending_items
+from fenceline.judge.settling import Until, waits
 from fenceline.judge.timeline.fault_records import fault_records
 from fenceline.judge.timeline.impairment import impact_at
 from fenceline.judge.timeline.intervals import FOREVER
+from fenceline.model.event import DECISION_SOURCE
 from fenceline.model.impact import Impact
 from fenceline.model.load import load_topology, parse_topology
 from fenceline.model.verdict import Verdict
@@ -55,40 +56,19 @@ def test_legitimate_victims(case, build, may_be_fenced):
     assert (REMOTE in victims(build())) == may_be_fenced
 
 
-@pytest.mark.parametrize(
-    ("build", "is_open"),
-    [
-        (lambda: log(FIRST), False),
-        (lambda: standby(log(FIRST), 20), True),
-        (lambda: standby(log(FIRST), 20).off(50, REMOTE), False),
-    ],
-    ids=["it stays", "it has to move", "it was fenced"],
-)
-def test_a_connection_move_that_cannot_succeed_is_pending(build, is_open):
-    """From a real run: it passed a minute before the remote node would have been fenced."""
-    history = History(build().events, load_topology("web-remote"))
-    due = [item.due_ns for item in pending_items(history, ns(55)) if "has to move" in item.description]
-    assert due == ([ns(140.02)] if is_open else [])
-
-
-@pytest.mark.parametrize(
-    ("case", "build", "is_open"),
-    [
-        ("nobody has it", lambda: add_status(add_status(moving(), 25, None), 26, None), True),
-        ("another one has", lambda: add_status(add_status(moving(), 25, None), 28, SECOND), False),
-        # From a real run: the connection could not be moved, and was briefly Started on the standby node again.
-        ("the one in standby has it still", lambda: add_status(add_status(moving(), 25, None), 28, FIRST), True),
-        ("the state was not queried since", lambda: moving(), False),
-        ("it was fenced", lambda: add_status(moving(), 25, None).off(50, REMOTE), False),
-        ("it hangs", lambda: add_status(moving(), 25, None).power(30, REMOTE, "paused"), False),
-    ],
-    ids=lambda value: value if isinstance(value, str) else "",
-)
-def test_a_missing_connection_is_pending(case, build, is_open):
+def test_a_connection_that_cannot_move_is_awaited_until_the_remote_node_is_fenced():
     """From a real run: a firewall on a member, which no fault declared, got the remote node fenced after 110 s."""
-    history = History(build().events, load_topology("web-remote"))
-    due = [item.due_ns for item in pending_items(history, ns(55)) if "no eligible member" in item.description]
-    assert due == ([ns(140.02)] if is_open else [])
+    run_log, start = moving(), {"resource": REMOTE, "action": "start", "on": SECOND}
+
+    def awaited(at: float) -> list[str]:
+        found = waits(History(run_log.events, run_log.topology), ns(at), Until.END)
+        return [wait.description for wait in found if not wait.is_quiet_time]
+
+    run_log.add(21, DECISION_SOURCE, SECOND, "operation.begin", **start)
+    assert awaited(75) == [f"the start of {REMOTE} on {SECOND}"]
+    run_log.add(80, DECISION_SOURCE, SECOND, "operation.end", **start, result="Timed Out")
+    run_log.off(81, REMOTE)
+    assert awaited(82) == []
 
 
 def moving() -> Log:
@@ -98,7 +78,7 @@ def moving() -> Log:
 
 def add_status(log: Log, t: float, holder: str | None) -> Log:
     """The cluster reports which member holds the connection."""
-    members = [{"name": name, "standby": name == FIRST and t > 20} for name in (FIRST, SECOND, REMOTE)]
+    members = [{"name": name, "online": True, "standby": name == FIRST and t > 20} for name in (FIRST, SECOND, REMOTE)]
     return log.add(
         t,
         "stack",
