@@ -8,7 +8,6 @@ services, and ``dead_links`` deliver nothing.
 from __future__ import annotations
 
 from collections.abc import Collection, Iterable, Mapping
-from enum import Enum
 from functools import lru_cache
 from itertools import combinations
 from typing import NamedTuple
@@ -33,16 +32,9 @@ def is_survivable(
     return all(exemption_reason(topology, name, impact) is None for name in topology.services)
 
 
-class Lack(Enum):
-    """The kinds of thing without which a service cannot run."""
-
-    RESOURCE, STORAGE_HOST, BACKEND, QUORUM, FENCING, NODE = range(6)
-
-
 class Obstacle(NamedTuple):
-    """The reason why a service cannot run: its kind, and a description with the names of the machines."""
+    """The reason why a service cannot run, with the names of the machines."""
 
-    lack: Lack
     text: str
     rival: str | None = None  # the service that needs the only eligible node
 
@@ -53,9 +45,7 @@ def exemption_reason(topology: Topology, service: str, impact: Impact, *, stays_
     return obstacle and obstacle.text
 
 
-def find_obstacle(
-    topology: Topology, service: str, impact: Impact, stays_in_place: bool, quorate: Collection[Partition] = ()
-) -> Obstacle | None:
+def find_obstacle(topology: Topology, service: str, impact: Impact, stays_in_place: bool) -> Obstacle | None:
     """Return what keeps ``service`` from running under ``impact``, or None if nothing does.
 
     Args:
@@ -63,25 +53,24 @@ def find_obstacle(
         service: The name of a service.
         impact: The combined impact of the active faults.
         stays_in_place: Whether the service keeps running on its node, so that no fencing is needed first.
-        quorate: Partitions that were seen to have quorum. They count if ``impact`` predicts none.
     """
     if service in impact.stopped:
         text = "no node can run it: its disk, export or address is gone, or it was stopped by hand"
-        return Obstacle(Lack.RESOURCE, text)
+        return Obstacle(text)
     host, real_servers = topology.storage_host(service), topology.services[service].real_servers
     if host in impact.unavailable:
-        return Obstacle(Lack.STORAGE_HOST, f"the storage host {host} is unavailable")
+        return Obstacle(f"the storage host {host} is unavailable")
     if real_servers and impact.unavailable.issuperset(real_servers):
         role = "client" if topology.services[service].client else "real server"
-        return Obstacle(Lack.BACKEND, f"no {role} ({', '.join(real_servers)}) is left")
+        return Obstacle(f"no {role} ({', '.join(real_servers)}) is left")
     obstacles = [
-        _obstacle_in(topology, service, impact, partition, stays_in_place, quorate)
-        for partition in surviving_partitions(topology, impact) or quorate
+        _obstacle_in(topology, service, impact, partition, stays_in_place)
+        for partition in surviving_partitions(topology, impact)
     ]
     if not obstacles and topology.stack.quorum is NO_QUORUM:
-        return Obstacle(Lack.NODE, "no node of the cluster is left")
+        return Obstacle("no node of the cluster is left")
     if not obstacles:
-        return Obstacle(Lack.QUORUM, _no_quorum_reason(topology, impact))
+        return Obstacle(_no_quorum_reason(topology, impact))
     return None if None in obstacles else obstacles[0]
 
 
@@ -97,32 +86,27 @@ def _no_quorum_reason(topology: Topology, impact: Impact) -> str:
 
 
 def _obstacle_in(
-    topology: Topology,
-    service: str,
-    impact: Impact,
-    partition: Partition,
-    stays_in_place: bool,
-    quorate: Collection[Partition],
+    topology: Topology, service: str, impact: Impact, partition: Partition, stays_in_place: bool
 ) -> Obstacle | None:
     """Return why the quorate ``partition`` cannot run ``service``, or None if it can."""
     blocker = None if stays_in_place else _fencing_blocker(topology, impact, partition)
     if blocker:
-        return Obstacle(Lack.FENCING, blocker)
+        return Obstacle(blocker)
     eligible, settings = _eligible_nodes(topology, service, impact, partition), topology.services[service]
     if not eligible:
         domain = ", ".join(topology.preferred_nodes(service))
-        return Obstacle(Lack.NODE, f"no node of its failover domain ({domain}) is eligible to run it")
+        return Obstacle(f"no node of its failover domain ({domain}) is eligible to run it")
     if settings.guarantees and len(eligible) < settings.guarantees.write_quorum:
         remaining = ", ".join(sorted(eligible))
         text = f"a write needs {settings.guarantees.write_quorum} nodes, and only {remaining} can take part"
-        return Obstacle(Lack.NODE, text)
+        return Obstacle(text)
     for other in (other for other in settings.apart_from if other not in impact.stopped):
         if len(eligible) == 1 and eligible == _eligible_nodes(topology, other, impact, partition):
             text = f"only {min(eligible)} is left, and is needed for {other}, which must run on a different node"
-            return Obstacle(Lack.NODE, text, other)
+            return Obstacle(text, other)
     for other in (*settings.after, *settings.colocated_with):
-        if obstacle := find_obstacle(topology, other, impact, stays_in_place, quorate):
-            return Obstacle(obstacle.lack, f"it needs {other}, and {obstacle.text}", obstacle.rival)
+        if obstacle := find_obstacle(topology, other, impact, stays_in_place):
+            return Obstacle(f"it needs {other}, and {obstacle.text}", obstacle.rival)
     return None
 
 

@@ -36,7 +36,16 @@ from fenceline.judge.timeline.outages import ownership_outages, service_outages
 from fenceline.judge.timeline.ownership import owner_at
 from fenceline.judge.timeline.resources import all_resource_keys
 from fenceline.judge.timeline.views import current_views, stack_started_ns
-from fenceline.model.event import AgentStart, ConsideredFenced, DrbdDisk, EpisodeBegin, HostWait, Unclean, View
+from fenceline.model.event import (
+    AgentStart,
+    CommandRun,
+    ConsideredFenced,
+    DrbdDisk,
+    EpisodeBegin,
+    HostWait,
+    Unclean,
+    View,
+)
 from fenceline.model.impact import Impact
 from fenceline.model.topology import Topology
 from fenceline.model.verdict import Incident
@@ -130,6 +139,9 @@ def _observed_changes(history: History) -> Iterator[tuple[int, str]]:
             yield end.t_ns, f"the {end.action} of {end.resource} on {end.on}"
     for cleanup in history.events_of("cleanup", "manual"):
         yield cleanup.t_ns, "a repair by hand"
+    for command in history.of(CommandRun):
+        if command.node in history.topology.nodes_with("client"):  # any other that may change something is a fault
+            yield command.t_ns, f"a command on {command.node}"
     for name in history.topology.services:
         for outage in service_outages(history, name):
             if outage.end_ns and outage.failed_share >= UNSTEADY_SHARE:

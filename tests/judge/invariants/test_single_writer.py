@@ -120,7 +120,9 @@ def test_a_slow_disk_may_be_written_long_after_the_unmount():
         log = Log().baseline().ready(1).ticks(0.1, 30, A, B).fault(3, "disk-delay", impact=Impact(slower_s=late_s))
         return log.mount(5, A, False).write(13, A)
 
-    assert_holds(unmounted(100).end(30))
+    stop = {"action": "stop", "resource": "web-filesystem", "on": A}
+    assert_holds(unmounted(100).add(4.9, "log", A, "operation.begin", **stop).end(30))
+    assert unmounted(100).end(30).check(CHECK).verdict is Verdict.UNKNOWN
     assert_violated(unmounted(2).end(30), "without having it mounted")
     assert_violated(unmounted(100).mount(12, B).end(30), f"while {B} had it mounted")
 

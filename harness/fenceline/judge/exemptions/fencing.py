@@ -104,7 +104,8 @@ def fencing_waived(history: History, loss: Loss, until_ns: int) -> Iterator[Exem
     ):
         if applies:
             yield from FENCING_NOT_NEEDED.over(history, loss.span, detail, nodes=[node])
-    failing = exempt_times(use for use in fencing_postponed(history, loss) if use.name == FENCING_WAITS.name) & [span]
+    waits = (use for use in fencing_postponed(history, loss) if use.name == FENCING_WAITS.name and use.is_observed)
+    failing = exempt_times(waits) & [span]
     if _has_given_up(history, node, failing, span):
         detail = f"fencing had failed for {failing.seconds:.1f} s"
         yield from FENCING_GIVEN_UP.over(history, loss.span, detail, nodes=[node])

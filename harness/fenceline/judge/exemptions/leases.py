@@ -5,8 +5,9 @@ from __future__ import annotations
 from fenceline.judge.exemptions.registry import Exemption
 from fenceline.judge.timeline.fault_records import fault_records
 from fenceline.judge.timeline.history import History, times_of
-from fenceline.judge.timeline.intervals import IntervalSet, Span
+from fenceline.judge.timeline.intervals import IntervalSet
 from fenceline.judge.timeline.node_states import PAUSED, POWER
+from fenceline.judge.timeline.outages import service_outages
 from fenceline.judge.timeline.resources import vip_key
 
 LEASE_EXPIRED = Exemption(
@@ -17,14 +18,18 @@ LEASE_EXPIRED = Exemption(
 
 
 def nfs_client_isolated(history: History, service: str, client: str) -> IntervalSet:
-    """Return the times in which ``client`` was seen to be paused or cut off, or its route to the server was blocked."""
+    """Return the times in which ``client`` was paused or cut off, or its route to the server was blocked.
+
+    A blocking fault counts only while the client's own writes were seen to fail.
+    """
     network = history.topology.networks_with("service")[0]
     times = times_of(held for held in history.held(POWER, client) if held.value == PAUSED)
     times |= history.cable_cuts(client, network)
+    outages = IntervalSet(map(history.span_of, service_outages(history, service)))
     for record in fault_records(history):
         blocks_route = service in record.impact.stopped and record.begin.params.get("network") == network
         if record.confirmed_ns is not None and (client in record.impact.ineligible or blocks_route):
-            times |= [Span(record.injected_ns or record.confirmed_ns, record.span.end_ns)]
+            times |= outages & [record.span]
     for held in history.held(vip_key(history.topology.services[service])):
         times |= history.cable_cuts(held.node, network) & [held.span]
     return times

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterator
+
 from fenceline.judge.exemptions.registry import Exemption
 from fenceline.judge.timeline.causes import causes_of
 from fenceline.judge.timeline.history import History
@@ -15,12 +17,12 @@ FAILED_THERE = Exemption(
     "failed there before",
     "A fail count keeps a service off a node on which it has failed.",
     "Since the node booted, it has logged a failed monitor of the service, or a start that did not complete. If "
-    "operations are not logged: the service has stopped there, or a confirmed fault hit it there.",
+    "operations are not logged: the service has stopped there.",
 )
 PLACEMENT_OVERRIDDEN = Exemption(
     "placement overridden",
-    "An administrator's move, stop or maintenance takes precedence over the failover domain. So do lost pings.",
-    "A confirmed fault acted on this service when it moved, and did not target only the node that it left.",
+    "An administrator's move takes precedence over the failover domain.",
+    "The service went to the node to which it was moved.",
 )
 BACK_BEFORE_TAKEOVER = Exemption(
     "back before msgwait",
@@ -37,9 +39,13 @@ def failed_there(history: History, interruption: Interruption, node: str) -> lis
     start_was_tried = any(ns in interruption.span.widened(-1, -1) for ns in starts_ns)
     # The result of a remote node's monitor is logged by a member.
     are_operations_logged = history.has("start.begin") and node in history.topology.cluster_nodes
-    has_failed = _has_logged_failure if are_operations_logged else _may_have_failed
-    applies = start_was_tried or has_failed(history, name, node, since)
-    return FAILED_THERE.over(history, interruption.span, service=name, nodes=[node]) if applies else []
+    has_failed = _has_logged_failure if are_operations_logged else _has_stopped
+    if start_was_tried or has_failed(history, name, node, since):
+        return FAILED_THERE.over(history, interruption.span, service=name, nodes=[node])
+    for cause in () if are_operations_logged else causes_of(history).during(since):
+        if (name, node) in cause.impact.ineligible_for or node in cause.impact.victims or name in cause.impact.stopped:
+            return FAILED_THERE.over(history, interruption.span, cause.title, service=name, is_observed=False)
+    return []
 
 
 def _has_logged_failure(history: History, service: str, node: str, span: Span) -> bool:
@@ -50,25 +56,17 @@ def _has_logged_failure(history: History, service: str, node: str, span: Span) -
     return has_incomplete_start or bool(resource_actions(history, "monitor.failed", node, names, span))
 
 
-def _may_have_failed(history: History, service: str, node: str, span: Span) -> bool:
+def _has_stopped(history: History, service: str, node: str, span: Span) -> bool:
     stops = (stop for stop in interruptions(history, service) if (stop.old_owner, stop.how) == (node, Ended.RELEASED))
-    impacts = (cause.impact for cause in causes_of(history).during(span) if not cause.record.unconfirmed)
-    return any(stop.start_ns in span for stop in stops) or any(
-        (service, node) in impact.ineligible_for or node in impact.victims or service in impact.stopped
-        for impact in impacts
-    )
+    return any(stop.start_ns in span for stop in stops)
 
 
-def placement_overridden(history: History, move: Interruption) -> list[ExemptionUse]:
-    """Return an exemption if a fault may have decided where the service went, and not only that it had to leave."""
-    acting = (
-        cause
-        for cause in causes_of(history).during(move.span)
-        if move.service in cause.impact.disturbed | cause.impact.unmanaged | cause.impact.stopped
-        if not cause.record.unconfirmed and cause.record.begin.targets != (move.old_owner,)
-    )
-    return [
-        use
-        for cause in acting
-        for use in PLACEMENT_OVERRIDDEN.over(history, move.span, cause.title, service=move.service)
-    ]
+def placement_overridden(history: History, move: Interruption) -> Iterator[ExemptionUse]:
+    """Yield an exemption if a fault may have decided where the service went, and not only that it had to leave."""
+    for cause in causes_of(history).during(move.span):
+        impact, targets = cause.impact, cause.record.begin.targets
+        if move.service in impact.disturbed | impact.unmanaged | impact.stopped and targets != (move.old_owner,):
+            is_observed = cause.is_move_to(move.service, move.new_owner)
+            yield from PLACEMENT_OVERRIDDEN.over(
+                history, move.span, cause.title, service=move.service, is_observed=is_observed
+            )

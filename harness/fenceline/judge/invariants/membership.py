@@ -99,7 +99,9 @@ def _causes(history: History) -> Iterator[Span]:
 def _unstable_periods(history: History, allowed_ns: int) -> Iterator[ExemptionUse]:
     for record in fault_records(history):
         if record.impact.unstable_membership or record.impact.lossy_links:
-            yield from LOSSY_LINKS.over(history, record.span.widened(after_ns=allowed_ns), record.title)
+            yield from LOSSY_LINKS.over(
+                history, record.span.widened(after_ns=allowed_ns), record.title, is_observed=not record.unconfirmed
+            )
 
 
 def _judge_bursts(history: History, tally: Tally, unexplained: list[View], allowed_ns: int) -> None:

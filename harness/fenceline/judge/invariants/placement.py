@@ -183,10 +183,12 @@ def _judge_preference(history: History, tally: Tally, move: Interruption) -> Non
     for node in eligible_nodes(history, move, span):
         if not domain.prefers(node, move.new_owner) or (view and node not in view.members):
             continue
-        if not tally.use(placement_overridden(history, move)[:1] or failed_there(history, move, node)):
+        uses = [*placement_overridden(history, move), *failed_there(history, move, node)]
+        if not tally.use(uses):
             reason = (
                 f"{name} left {move.old_owner} at {history.at(move.start_ns)} and moved to {move.new_owner} at "
                 f"{history.at(arrived_ns)}, though its failover domain prefers {node}, which was eligible all the time"
             )
-            tally.fail(arrived_ns, reason, move.event, kind="not-preferred", service=name, nodes=(move.new_owner, node))
+            nodes = move.new_owner, node
+            tally.fail(arrived_ns, reason, move.event, unless=uses, kind="not-preferred", service=name, nodes=nodes)
             return

@@ -17,7 +17,8 @@ from fenceline.judge.registry import invariant
 from fenceline.judge.timeline.fencings import cut_replies
 from fenceline.judge.timeline.history import History, first
 from fenceline.judge.timeline.impairment import impact_at
-from fenceline.judge.timeline.intervals import Edge, Ended, Interval, Key, Span, overlaps, to_ns
+from fenceline.judge.timeline.intervals import FOREVER, Edge, Ended, Interval, Key, Span, overlaps, to_ns
+from fenceline.judge.timeline.operations import logged_operations
 from fenceline.judge.timeline.requests import WRITES, requests_of
 from fenceline.judge.timeline.resource_actions import resource_actions, resource_names
 from fenceline.judge.timeline.resources import exclusive_mounts
@@ -165,7 +166,12 @@ class _Disk:
             # If its agent was silent, the node may have had the mount. That matters only if another node did too.
             nearby = {other.node for other in unmounted if abs(other.t_ns - write.t_ns) <= MOUNTING_NS}
             reason = f"{_describe(self.history, write)} without having it mounted"
-            if self._was_heard(str(write.node), write.t_ns):
+            delay_ns = to_ns(impact_at(self.history, write.t_ns).longest_delay_s)
+            if write.node in self._possible_users(write, delay_ns):
+                if not self._is_operating(write):
+                    doubt = "a slow disk may have delayed its mount or unmount, but the log does not show that"
+                    self.tally.add(Verdict.UNKNOWN, write.t_ns, f"{reason}; {doubt}", write)
+            elif self._was_heard(str(write.node), write.t_ns):
                 self.tally.fail(write.t_ns, reason, write, kind="wrote-unmounted", nodes=(str(write.node),))
             elif self._possible_users(write) or len(nearby) > 1:
                 doubt = "its agent was silent around then, and may not have reported the mount"
@@ -204,15 +210,23 @@ class _Disk:
     def _holders(self, write: DiskWrite) -> list[str]:
         return [held.node for held in self.mounts if held.certain.holds_at(write.t_ns)]
 
-    def _possible_users(self, write: DiskWrite) -> set[str]:
+    def _possible_users(self, write: DiskWrite, delay_ns: int = 0) -> set[str]:
         """Return the nodes that had the mount at the time of ``write``, or may have been mounting or unmounting."""
-        delay_ns = to_ns(impact_at(self.history, write.t_ns).longest_delay_s)
         return {
             held.node
             for held in self.mounts
             if held.possible.widened(MOUNTING_NS + delay_ns, UNMOUNTING_NS + delay_ns).touches(Edge.of(write).span)
             and not _ended_with_power(held, write)
         }
+
+    def _is_operating(self, write: DiskWrite) -> bool:
+        """Return whether the stack was starting or stopping a resource on the node of ``write``."""
+        spans = (
+            Span(begin.t_ns, end.t_ns if end else FOREVER)
+            for begin, end in logged_operations(self.history)
+            if begin.on == write.node
+        )
+        return any(map(Edge.of(write).span.touches, spans))
 
     def _is_mounting(self, write: DiskWrite) -> bool:
         """Return whether ``write`` comes from the latest attempt to mount the file system.

@@ -67,7 +67,8 @@ def _judge_wait(history: History, tally: Tally, interruption: Interruption, was_
         # An unavailable node may still be a member, and VRRP has no membership.
         must_detect = not (was_unavailable or history.topology.stack.moves_addresses_only)
         detected = _detection(history, interruption, node) if must_detect else None
-        if (must_detect and not detected) or (was_unavailable and tally.use(failed_there(history, interruption, node))):
+        failures = failed_there(history, interruption, node) if was_unavailable else []
+        if (must_detect and not detected) or tally.use(failures):
             continue
         window_ns = _takeover_window_ns(history, interruption, node, detected)
         uses = BACK_BEFORE_TAKEOVER.over(history, span, service=name, nodes=[owner]) if window_ns <= 0 else []
@@ -84,7 +85,7 @@ def _judge_wait(history: History, tally: Tally, interruption: Interruption, was_
             f"{history.at(span.end_ns)}, though {node} could have run it{knew}{doubt}",
             interruption.event,
             detected,
-            unless=uses or declared_outage(history, name, span),
+            unless=[*uses, *declared_outage(history, name, span), *failures],
             kind="no-takeover",
             service=name,
             nodes=(owner, node),

@@ -121,7 +121,8 @@ class Failover:
         if released and noticed is released and not (stop_begun or failed) and self._has_membership:
             # An owner that is cut off may give up by itself. The survivors still wait for their timeout.
             yield "detect", _earliest([dropped, wanted_fenced]) if dropped else None
-        yield "quorum", self._quorate(dropped)
+        quorate = self._quorate(dropped)
+        yield "fence" if wanted_fenced and self._had_other_quorum(quorate) else "quorum", quorate
         yield "decide", stop_begun
         yield from (("stop", edge) for edge in releases if stop_begun or released)
         if stop_begun:
@@ -197,6 +198,11 @@ class Failover:
             return self._first(regained[-1:])
         views = [view for view in views if view.t_ns >= dropped.latest_ns]
         return self._first(view for view in views if view.quorate and self.old_owner not in view.members)
+
+    def _had_other_quorum(self, regained: Edge | None) -> bool:
+        """Return whether another member had quorum before the owner ``regained`` it, and could not take over."""
+        others = (held for held in self.history.quorate() if held.node not in (self.old_owner, self.new_owner))
+        return regained is not None and any(held.span.holds_at(regained.earliest_ns - SECOND) for held in others)
 
     def _wanted_fenced(self) -> Edge | None:
         """Return the first sign that the cluster wants to fence the old owner."""
