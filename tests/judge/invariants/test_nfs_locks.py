@@ -40,6 +40,11 @@ class NfsLog(Log):
     def written(self, t: float, ok: bool = True) -> NfsLog:
         return self.add(t, "client", CLIENT, "append", service="nfs", id=1, ok=ok, sent_ns=ns(t - 0.01))
 
+    def failing(self, first: int, last: int) -> NfsLog:
+        for t in range(first, last):
+            self.written(t, ok=False)
+        return self.written(last).written(last + 1)
+
     def cut(self, begin: float, end: float, node: str = CLIENT, network: str = "service") -> NfsLog:
         self.add(begin, "fabric", node, "link.down", network=network)
         return self.add(end, "fabric", node, "link.up", network=network)
@@ -77,9 +82,10 @@ def test_a_lost_lock_fails_although_it_is_taken_again():
         ("client's cable cut", NfsLog().cut(10, 25), Verdict.PASS),
         ("cut, then paused", NfsLog().cut(10, 14).paused(13, 17).cut(17, 21), Verdict.PASS),
         ("server's cable cut", NfsLog().cut(10, 25, OLD), Verdict.PASS),
-        ("firewall", NfsLog().fault(10, "firewall", CLIENT, healed=25, impact=CUT_OFF), Verdict.PASS),
-        ("large packets are lost", NfsLog().stopped_on("service"), Verdict.PASS),
-        ("the server's disk was cut off", NfsLog().stopped_on("storage"), Verdict.FAIL),
+        ("firewall", NfsLog().fault(10, "firewall", CLIENT, healed=25, impact=CUT_OFF).failing(10, 25), Verdict.PASS),
+        ("a firewall that let it write", NfsLog().fault(10, "firewall", CLIENT, healed=25, impact=CUT_OFF), Verdict.FAIL),
+        ("large packets are lost", NfsLog().stopped_on("service").failing(10, 25), Verdict.PASS),
+        ("the server's disk was cut off", NfsLog().stopped_on("storage").failing(10, 25), Verdict.FAIL),
         ("half a lease", NfsLog().cut(10, 16), Verdict.UNKNOWN),
         ("briefly", NfsLog().paused(10, 13), Verdict.FAIL),
         ("briefly, three times", NfsLog().cut(10, 14).cut(15, 19).cut(20, 24), Verdict.FAIL),

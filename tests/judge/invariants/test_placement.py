@@ -175,14 +175,14 @@ def rebooted(run_log: Log, at: float) -> Log:
             FAIL,
         ),
         (
-            "it could not be started on the next one",
+            "only a fault says that it could not be started on the next one",
             lambda: taken_over(
                 C,
                 before=lambda log: log.fault(
                     20, "agent-fails", B, id=2, healed=25, impact=Impact(ineligible_for=frozenset({("web", B)}))
                 ),
             ),
-            PASS,
+            Verdict.UNKNOWN,
         ),
         ("the next one tried", lambda: taken_over(C, before=lambda log: log.vip(62.5, B).vip(63, B, False)), PASS),
         ("the next one has only just joined", lambda: taken_over(C, before=lambda log: rebooted(log, 50)), PASS),
@@ -205,9 +205,16 @@ def rebooted(run_log: Log, at: float) -> Log:
         (
             "an administrator has sent it there",
             lambda: taken_over(
-                C, before=lambda log: log.fault(20, "ban", B, id=2, impact=Impact(disturbed=frozenset({"web"})))
+                C, before=lambda log: log.fault(20, "move", C, id=2, impact=Impact(disturbed=frozenset({"web"})))
             ),
             PASS,
+        ),
+        (
+            "a fault on the next one may have sent it there",
+            lambda: taken_over(
+                C, before=lambda log: log.fault(20, "ban", B, id=2, impact=Impact(disturbed=frozenset({"web"})))
+            ),
+            Verdict.UNKNOWN,
         ),
     ],
 )

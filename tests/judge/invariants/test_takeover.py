@@ -193,7 +193,7 @@ def out_of_service(log: Log, healed: float = 40, **impact_fields) -> Log:
             PASS,
         ),
         (
-            "it had failed on the standby",
+            "only a fault says that it had failed on the standby",
             lambda: start_service(
                 out_of_service(
                     base().fault(
@@ -203,7 +203,7 @@ def out_of_service(log: Log, healed: float = 40, **impact_fields) -> Log:
                 A,
                 42,
             ),
-            PASS,
+            Verdict.UNKNOWN,
         ),
     ],
 )
