@@ -2,28 +2,30 @@ Feature: Exemptions
   In each scenario a correct cluster would violate an invariant, if the exemption in the comment did not apply.
   `script/corpus attack` checks that each exemption is needed by a saved log, such as that of one of these scenarios.
 
-  # slowed operation
-  Scenario: The time that a fault adds to a start does not count
+  # expected outage
+  Scenario: A slow start is expected to take longer than the budget
     Given the topology "web-iscsi" is up and "web" is answering, with
       """
       services: {web: {failover_budget: 10s}}
       """
+    And an outage of "web" is expected: its start takes longer than its budget
     And the start of "web" takes 12 seconds longer on the standby
     When "web" is moved to the standby
     Then "web" relocates to the standby within 30 seconds
 
-  # degraded by a fault
+  # expected outage
   Scenario: Some requests fail for as long as the service network loses packets
     Given the topology "lvs-keepalived" is up and "web" is answering, with
       """
       stack: {adverts_on: heartbeat}
       """
+    And an outage of "web" is expected: no cluster can answer a request that was lost on its way
     When 10 % of the packets on the service network are dropped
     And 60 seconds pass
     And all faults are healed
     Then every client of "web" is answered again within 10 seconds, counted from "all faults are healed"
 
-  # no backend
+  # expected outage
   Scenario: A load balancer is down while all its real servers are
     Given the topology "lvs-keepalived" is up and "web" is answering
     When the power of the first real server is cut
@@ -32,7 +34,7 @@ Feature: Exemptions
     When the first real server is switched on
     Then "web" answers within 60 seconds
 
-  # no eligible node
+  # expected outage
   Scenario: A service is down while both nodes are in standby
     Given the topology "web-iscsi" is up and "web" is answering, with
       """
@@ -45,7 +47,7 @@ Feature: Exemptions
     When the standby is taken out of standby
     Then "web" answers within 10 seconds
 
-  # resource taken away, unmanaged
+  # expected outage
   Scenario: A service is down while it is stopped, and after a crash in maintenance mode
     Given the topology "web-iscsi" is up and "web" is answering, with
       """
@@ -62,7 +64,7 @@ Feature: Exemptions
     When the cluster is taken out of maintenance mode
     Then "web" answers within 10 seconds
 
-  # storage host unavailable
+  # expected outage
   @storage
   Scenario: A service returns some time after its storage host
     Given the topology "web-iscsi" is up and "web" is answering, with

@@ -6,7 +6,7 @@ longest time for which the cluster's own timers let it do nothing before it acts
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from dataclasses import dataclass
 from enum import Enum, auto
 from itertools import pairwise
@@ -35,7 +35,7 @@ from fenceline.judge.timeline.operations import logged_operations
 from fenceline.judge.timeline.outages import ownership_outages, service_outages
 from fenceline.judge.timeline.ownership import owner_at
 from fenceline.judge.timeline.resources import all_resource_keys
-from fenceline.judge.timeline.views import current_views, stack_started_ns
+from fenceline.judge.timeline.views import back_ns, current_views, stack_started_ns
 from fenceline.model.event import (
     AgentStart,
     CommandRun,
@@ -43,6 +43,7 @@ from fenceline.model.event import (
     DrbdDisk,
     EpisodeBegin,
     HostWait,
+    Recovery,
     Unclean,
     View,
 )
@@ -58,6 +59,15 @@ _MARGIN_NS = SECOND // 2
 _CHANCE_S = 15.0
 #: For how long an operation or a resync is awaited. The log does not show the timeout of an operation.
 _LONGEST_NS = 300 * SECOND
+#: The reports that count as a change, each with the words before the name of its node.
+_REPORTS = {
+    "agent.start": "the boot of",
+    "drbd.disk": "a change of a replica on",
+    "fenced": "a fencing, reported by",
+    "scsi.key": "a change of the disk key of",
+    "start.begin": "the start of a resource on",
+    "stop.begin": "the stop of a resource on",
+}
 
 
 class Until(Enum):
@@ -78,12 +88,14 @@ class Wait:
     is_quiet_time: bool = False
 
 
-def quiet_s(topology: Topology) -> float:
-    """Return the quiet time: the longest of the timeouts for a lost member and for the return of a service."""
-    timers_s = [topology.stack.placement_s(topology, name) for name in topology.services]
+def quiet_s(topology: Topology, after_repair: bool = False) -> float:
+    """Return the quiet time: the timeout for a lost member, and ``after_repair`` also that for a move back."""
+    timers_s = [topology.stack.detection_s]
+    if after_repair:
+        timers_s += [topology.stack.placement_s(topology, name) for name in topology.services]
     if sbd := topology.fencing.sbd:
-        timers_s += [sbd.watchdog_timeout, sbd.delay_start]
-    return max(topology.stack.detection_s, *timers_s, 0.0) + FIRST_ACTION_S
+        timers_s.append(sbd.watchdog_timeout)
+    return max(timers_s) + FIRST_ACTION_S
 
 
 def waits(history: History, now_ns: int, until: Until) -> list[Wait]:
@@ -92,12 +104,18 @@ def waits(history: History, now_ns: int, until: Until) -> list[Wait]:
     if until is not Until.FAULTS_SHOW:
         found += [*_outages(history, until), *_operations(history), *_starting_members(history)]
         found += [*_resyncs(history, until), *_open_limits(history)]
-        if change := max(_changes(history), default=None):
-            changed_ns, what = change
-            quiet_ns = to_ns(quiet_s(history.topology))
-            description = f"{quiet_ns / SECOND:g} s of quiet after {what}"
-            found.append(Wait(description, changed_ns, changed_ns + quiet_ns, is_quiet_time=True))
+        found += _quiet(history, _repairs(history), after_repair=True)
+        if not _acts_by_chance(impact_at(history, history.log_end_ns)):  # otherwise it is not quiet before the healing
+            found += _quiet(history, _changes(history), after_repair=False)
     return [wait for wait in found if wait.due_ns > now_ns]
+
+
+def _quiet(history: History, changes: Iterable[tuple[int, str]], after_repair: bool) -> Iterator[Wait]:
+    """Yield the wait for the quiet time after the last of ``changes``, each a time and a description."""
+    if last := max((change for change in changes if history.ready_ns <= change[0] < FOREVER), default=None):
+        changed_ns, what = last
+        seconds = quiet_s(history.topology, after_repair)
+        yield Wait(f"{seconds:g} s of quiet after {what}", changed_ns, changed_ns + to_ns(seconds), is_quiet_time=True)
 
 
 def should_be_quiet(history: History) -> bool:
@@ -111,47 +129,51 @@ def _acts_by_chance(impact: Impact) -> bool:
     return bool(impact.lossy_links or impact.unstable_membership or impact.slower_for)
 
 
+def _repairs(history: History) -> Iterator[tuple[int, str]]:
+    """Yield the changes that may have made a node eligible again."""
+    for record in fault_records(history):
+        yield record.span.end_ns, f"the end of {record.title}"
+    for repair in history.events_of("cleanup", "manual"):
+        yield repair.t_ns, "a repair by hand"
+    for recovery in history.of(Recovery):
+        if recovery.cleaned:
+            yield recovery.cleanup_end_ns, "the cleanup"
+    if _acts_by_chance(impact_at(history, history.log_end_ns)):
+        return
+    for node in history.topology.cluster_nodes:
+        for before, view in pairwise(history.of(View, node)):
+            if view.quorate and (view.members - before.members or not before.quorate):
+                yield view.t_ns, f"the return of {', '.join(sorted(view.members - before.members)) or node}"
+        for earlier, disk in pairwise(history.of(DrbdDisk, node)):
+            if disk.disk == "UpToDate" != earlier.disk:
+                yield disk.t_ns, f"the resync of {disk.resource} to {node}"
+
+
 def _changes(history: History) -> Iterator[tuple[int, str]]:
-    """Yield the time and a description of everything that changed since the cluster was ready."""
+    """Yield everything that happened to the cluster, or that it did."""
     for record in fault_records(history):
         yield record.injected_ns or record.span.start_ns, record.title
-        if record.span.end_ns < FOREVER:
-            yield record.span.end_ns, f"the end of {record.title}"
-    if _acts_by_chance(impact_at(history, history.log_end_ns)):
-        return  # it will not be quiet before that fault is healed
-    for ns, what in _observed_changes(history):
-        if history.ready_ns < ns < FOREVER:
-            yield ns, what
-
-
-def _observed_changes(history: History) -> Iterator[tuple[int, str]]:
-    yield from _resource_changes(history)
+    for command in history.of(CommandRun):
+        if command.node in history.topology.nodes_with("client"):  # any other that may change something is a fault
+            yield command.t_ns, f"a command on {command.node}"
     for held in history.held(POWER):
         yield held.span.start_ns, f"a change of the power of {held.node}"
     for node in history.topology.cluster_nodes:
         for before, view in pairwise(history.of(View, node)):
             if (before.ring, before.members, before.quorate) != (view.ring, view.members, view.quorate):
                 yield view.t_ns, f"a new membership on {node}"
-    for event in history.events_of("agent.start", "drbd.disk", "fenced", "scsi.key", "start.begin", "stop.begin"):
-        yield event.t_ns, f"the event {event.kind} on {event.node}"
+    for event in history.events_of(*_REPORTS):
+        yield event.t_ns, f"{_REPORTS[event.kind]} {event.node}"
+    for held in history.held_any(all_resource_keys(history.topology)):
+        yield held.span.start_ns, f"the start of a resource on {held.node}"
+        yield held.span.end_ns, f"the loss of a resource on {held.node}"
     for _, end in logged_operations(history):
         if end:
             yield end.t_ns, f"the {end.action} of {end.resource} on {end.on}"
-    for cleanup in history.events_of("cleanup", "manual"):
-        yield cleanup.t_ns, "a repair by hand"
-    for command in history.of(CommandRun):
-        if command.node in history.topology.nodes_with("client"):  # any other that may change something is a fault
-            yield command.t_ns, f"a command on {command.node}"
     for name in history.topology.services:
         for outage in service_outages(history, name):
             if outage.end_ns and outage.failed_share >= UNSTEADY_SHARE:
                 yield outage.end_ns, f"an outage of {name}"
-
-
-def _resource_changes(history: History) -> Iterator[tuple[int, str]]:
-    for held in history.held_any(all_resource_keys(history.topology)):
-        yield held.span.start_ns, f"the start of a resource on {held.node}"
-        yield held.span.end_ns, f"the loss of a resource on {held.node}"
 
 
 def _faults(history: History) -> Iterator[Wait]:
@@ -201,8 +223,9 @@ def _starting_members(history: History) -> Iterator[Wait]:
     topology, now_ns = history.topology, history.log_end_ns
     for node in topology.nodes:
         for boot in history.boots(node, Span(history.ready_ns))[-1:]:
-            if history.power_at(node, now_ns) == ON and not history.of(AgentStart, node, Span(boot.t_ns)):
-                yield Wait(f"the boot of {node}", boot.t_ns, boot.t_ns + to_ns(topology.boot_deadline))
+            if history.power_at(node, now_ns) == ON and not _has_started(history, node, Span(boot.t_ns)):
+                due_ns = min(back_ns(history, node, boot.t_ns), boot.t_ns + to_ns(topology.boot_deadline))
+                yield Wait(f"the boot of {node}", boot.t_ns, due_ns)
     elections = [decision for decision in history.decisions if decision.kind == "dc.elected"]
     for node, view in current_views(history, now_ns).items():
         since_ns = min((stack_started_ns(history, member, now_ns) for member in view.members), default=0)
@@ -210,6 +233,13 @@ def _starting_members(history: History) -> Iterator[Wait]:
         if view.quorate and since_ns > history.ready_ns and topology.stack.election_s and not is_elected:
             due_ns = since_ns + to_ns(topology.stack.election_s + quiet_s(topology))
             yield Wait(f"the election of a DC on {node}", since_ns, due_ns)
+
+
+def _has_started(history: History, node: str, since: Span) -> bool:
+    """Return whether the cluster software of ``node`` has reported, or its guest agent if it is no member."""
+    if node in history.topology.cluster_nodes and history.topology.stack.is_known:
+        return any(view.members for view in history.of(View, node, since))
+    return bool(history.of(AgentStart, node, since))
 
 
 def _resyncs(history: History, until: Until) -> Iterator[Wait]:

@@ -35,7 +35,7 @@ def settle(cluster: Cluster, until: Until, after: str = "steps", look: Callable[
         look: Records in the log what no observer reports. It is called before each scan.
     """
     clock, start_ns = cluster.log.clock, cluster.log.clock.now_ns()
-    patience_ns = start_ns + to_ns(max(_PATIENCE_S, 3 * quiet_s(cluster.topology)))
+    patience_ns = start_ns + to_ns(max(_PATIENCE_S, 3 * quiet_s(cluster.topology, after_repair=True)))
     waited_for: list[str] = []
     while True:
         if look is not None:
@@ -63,7 +63,7 @@ def settle(cluster: Cluster, until: Until, after: str = "steps", look: Callable[
 def _pause_s(cluster: Cluster, awaited: list[Wait], start_ns: int, is_watching: bool) -> float:
     """Return the time until the next scan. The quiet time follows every change, so scans need not be frequent."""
     now_ns = cluster.log.clock.now_ns()
-    pause_s = _SHORT_PAUSE_S if is_watching else quiet_s(cluster.topology) / 3
+    pause_s = _SHORT_PAUSE_S if is_watching else quiet_s(cluster.topology) / 2
     pause_s = max(pause_s, _SCAN_BACKOFF * (now_ns - start_ns) / SECOND)
     left_ns = max(wait.due_ns for wait in awaited) + _OVERDUE_NS - now_ns
     return min(pause_s, max(left_ns, _OVERDUE_NS) / SECOND)

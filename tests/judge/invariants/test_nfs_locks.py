@@ -83,7 +83,11 @@ def test_a_lost_lock_fails_although_it_is_taken_again():
         ("cut, then paused", NfsLog().cut(10, 14).paused(13, 17).cut(17, 21), Verdict.PASS),
         ("server's cable cut", NfsLog().cut(10, 25, OLD), Verdict.PASS),
         ("firewall", NfsLog().fault(10, "firewall", CLIENT, healed=25, impact=CUT_OFF).failing(10, 25), Verdict.PASS),
-        ("a firewall that let it write", NfsLog().fault(10, "firewall", CLIENT, healed=25, impact=CUT_OFF), Verdict.FAIL),
+        (
+            "a firewall that let it write",
+            NfsLog().fault(10, "firewall", CLIENT, healed=25, impact=CUT_OFF),
+            Verdict.FAIL,
+        ),
         ("large packets are lost", NfsLog().stopped_on("service").failing(10, 25), Verdict.PASS),
         ("the server's disk was cut off", NfsLog().stopped_on("storage").failing(10, 25), Verdict.FAIL),
         ("half a lease", NfsLog().cut(10, 16), Verdict.UNKNOWN),
