@@ -105,7 +105,7 @@ def waits(history: History, now_ns: int, until: Until) -> list[Wait]:
         found += [*_outages(history, until), *_operations(history), *_starting_members(history)]
         found += [*_resyncs(history, until), *_open_limits(history)]
         found += _quiet(history, _repairs(history), after_repair=True)
-        if not _acts_by_chance(impact_at(history, history.log_end_ns)):  # otherwise it is not quiet before the healing
+        if not acts_by_chance(impact_at(history, history.log_end_ns)):  # otherwise it is not quiet before the healing
             found += _quiet(history, _changes(history), after_repair=False)
     return [wait for wait in found if wait.due_ns > now_ns]
 
@@ -122,10 +122,11 @@ def should_be_quiet(history: History) -> bool:
     """Return whether the faults at the end of ``history`` allow the cluster to come to rest."""
     now_ns = history.log_end_ns
     is_obstructed = any(unsurvivable_times(history, name).holds_at(now_ns) for name in history.topology.services)
-    return not (is_obstructed or _acts_by_chance(impact_at(history, now_ns)))
+    return not (is_obstructed or acts_by_chance(impact_at(history, now_ns)))
 
 
-def _acts_by_chance(impact: Impact) -> bool:
+def acts_by_chance(impact: Impact) -> bool:
+    """Return whether a fault with ``impact`` does harm at no fixed time, as packet loss does."""
     return bool(impact.lossy_links or impact.unstable_membership or impact.slower_for)
 
 
@@ -138,7 +139,7 @@ def _repairs(history: History) -> Iterator[tuple[int, str]]:
     for recovery in history.of(Recovery):
         if recovery.cleaned:
             yield recovery.cleanup_end_ns, "the cleanup"
-    if _acts_by_chance(impact_at(history, history.log_end_ns)):
+    if acts_by_chance(impact_at(history, history.log_end_ns)):
         return
     for node in history.topology.cluster_nodes:
         for before, view in pairwise(history.of(View, node)):
@@ -196,7 +197,7 @@ def _faults(history: History) -> Iterator[Wait]:
         due_ns = since_ns + to_ns(max(timeouts_s) + impact.io_timeout_s + FIRST_ACTION_S)
         reacted_ns = min((ns for ns in reactions_ns if ns > record.span.start_ns), default=FOREVER)
         due_ns = min(due_ns, max(reacted_ns, since_ns) + _VISIBLE_NS)
-        if record.span.end_ns == FOREVER and _acts_by_chance(impact):
+        if record.span.end_ns == FOREVER and acts_by_chance(impact):
             due_ns = max(due_ns, since_ns + to_ns(_CHANCE_S + stack.detection_s))
         yield Wait(f"a reaction to {record.title}", since_ns, due_ns)
 
@@ -280,7 +281,7 @@ def _outages(history: History, until: Until) -> Iterator[Wait]:
 def _budget_left_s(history: History, incident: Incident, until: Until) -> float | None:
     """Return the downtime that would put the open ``incident`` over its budget, or None if waiting shows nothing."""
     counted, share = counted_downtime(history, incident), incident.outages[-1].failed_share
-    if share < UNSTEADY_SHARE or (share < 1 and _acts_by_chance(impact_at(history, history.log_end_ns))):
+    if share < UNSTEADY_SHARE or (share < 1 and acts_by_chance(impact_at(history, history.log_end_ns))):
         return None
     is_episode = bool(history.of(EpisodeBegin))
     can_return = not unsurvivable_times(history, incident.service).holds_at(history.log_end_ns)
