@@ -40,8 +40,9 @@ def settle(cluster: Cluster, until: Until, after: str = "steps", look: Callable[
     while True:
         if look is not None:
             look()
+        now_ns = clock.now_ns()  # nothing is seen of the time that the scan takes
         history = History(cluster.log.complete_events(), cluster.topology)
-        found = waits(history, clock.now_ns() - _OVERDUE_NS, until)
+        found = waits(history, now_ns - _OVERDUE_NS, until)
         if until is Until.END:
             found += _await_firmware(cluster, history, may_skip=all(wait.is_quiet_time for wait in found))
         awaited = [wait for wait in found if wait.since_ns < patience_ns]
