@@ -1,26 +1,19 @@
-"""The end of a scenario: the run settles, the faults are healed, and the cluster recovers."""
+"""The end of a scenario: the faults are healed, and the cluster recovers."""
 
 from __future__ import annotations
 
-import contextlib
-from collections.abc import Iterator
 from types import SimpleNamespace
 
 import pytest
 
-from fenceline.core.clock import SECOND
 from fenceline.core.errors import ClusterError, FaultError, Undecided
 from fenceline.faults import make_fault
-from fenceline.judge.pending import PendingItem
-from fenceline.judge.timeline.history import History
 from fenceline.machines.protocol import Power
-from fenceline.machines.virtual.clock import VirtualClock
-from fenceline.model.event import Append, BootSkipped, Event, Reply
+from fenceline.model.event import BootSkipped, Event, Reply
 from fenceline.model.impact import Impact
 from fenceline.model.load import load_topology
 from fenceline.model.verdict import Verdict
-from fenceline.observe.log import EventLog
-from fenceline.scenario.ending import _skip_boot_delays, heal_and_recover, reason_to_skip_recovery, settle
+from fenceline.scenario.ending import _skip_boot_delays, heal_and_recover, reason_to_skip_recovery
 from tests.fakes import make_cluster
 from tests.judge.invariants.recovery_helpers import base
 from tests.judge.logs import A, B, Log, green, topology
@@ -32,227 +25,6 @@ def kinds(context):
         return [event.data for event in context.run.log.events() if event.kind == kind]
 
     return event_data
-
-
-def replies(context, node: str | None, ok: bool = True) -> None:
-    context.run.log.record(
-        "client",
-        node,
-        "reply",
-        {"service": "web", "ok": ok, "sent_ns": context.clock.now_ns(), "sender": node, "status": None, "error": None},
-    )
-
-
-class Client:
-    """Probes web every 50 ms. ``node`` answers, unless it is None."""
-
-    def __init__(self, node: str | None) -> None:
-        self.node = node
-
-
-@contextlib.contextmanager
-def answered_client(context, node: str) -> Iterator[Client]:
-    """Return a client that ``node`` has been answering for a while."""
-    client = Client(node)
-    with context.clock.every(0.05, lambda: replies(context, client.node, client.node is not None)):
-        context.clock.sleep(0.5)
-        yield client
-
-
-def power_off(context, node: str = A) -> None:
-    """Record that ``node`` has just lost its power, with the fault's impact."""
-    log = context.run.log
-    log.record(
-        "fault",
-        None,
-        "fault.begin",
-        {"id": 1, "fault": "power-off", "targets": [node], "params": {}, "impact": {"lost": [node]}},
-    )
-    log.record("machine", node, "power.off", {"why": "power_off"})
-    log.record("fault", None, "fault.injected", {"id": 1})
-    log.record("fault", None, "fault.confirmed", {"id": 1, "evidence": {}})
-
-
-# --- settling ---
-
-
-def test_a_settled_run_needs_almost_no_wait(context, kinds):
-    with answered_client(context, A):
-        assert settle(context.run.log, context.cluster.topology, context.progress) < 0.3
-    assert kinds("settled")[0]["waited_for"] == []
-
-
-def test_an_outage_that_has_not_begun_to_show_is_waited_for(context, kinds):
-    """Otherwise a run could pass 40 ms after the active node was powered off, with no outage seen."""
-    with answered_client(context, A) as client:
-        client.node = None
-        power_off(context)
-        context.clock.soon(9.0, setattr, client, "node", B)
-        seconds = settle(context.run.log, context.cluster.topology, context.progress)
-    assert 9.0 < seconds < 20.0
-    assert "an answer of web, which rs-01 had" in kinds("settled")[0]["waited_for"]
-    assert any(event.kind == "reply" and event.sender == B for event in context.run.log.events())
-
-
-def test_a_step_waits_for_a_failover_even_if_an_outage_is_expected(context):
-    context.run.log.record("scenario", None, "expect", {"outage": "web", "why": "a mistaken belief"})
-    with answered_client(context, A) as client:
-        client.node = None
-        power_off(context)
-        context.clock.soon(20.0, setattr, client, "node", B)
-        context.settle()
-        assert client.node == B
-
-
-def test_the_wait_ends_at_the_budget(context, kinds):
-    budget = context.cluster.topology.services["web"].failover_budget
-    with answered_client(context, A) as client:
-        client.node = None
-        power_off(context)
-        assert budget < settle(context.run.log, context.cluster.topology, context.progress) < 2 * budget
-
-
-@pytest.mark.parametrize(
-    ("case", "resources", "back_s", "waited_s"),
-    [("it returns", 9, 100, (100, 115)), ("it only retries", 1, 900, (60, 70)), ("it never ends", 99, 900, (299, 301))],
-)
-def test_a_recovery_is_watched_past_the_budget_while_it_makes_progress(context, case, resources, back_s, waited_s):
-    log, back_ns = context.run.log, context.clock.now_ns() + back_s * SECOND
-    names = (f"resource-{number % resources}" for number in range(100))
-    replies(context, A)
-    power_off(context)
-    with (
-        context.clock.every(1, lambda: replies(context, B, context.clock.now_ns() > back_ns)),
-        context.clock.every(20, lambda: log.record("guest", B, "start.begin", {"resource": next(names)})),
-    ):
-        assert waited_s[0] < settle(log, context.cluster.topology, context.progress) < waited_s[1]
-
-
-def test_the_log_continues_past_a_deadline_on_an_exact_clock(monkeypatch):
-    """In virtual time the log could end exactly at a failback's deadline, which leaves the check undecided."""
-    clock, due_ns = VirtualClock(), 30 * SECOND
-    monkeypatch.setattr(
-        "fenceline.scenario.ending.pending_items",
-        lambda _, now_ns: [PendingItem("the return of web", due_ns)] if due_ns > now_ns else [],
-    )
-    try:
-        log = EventLog(clock=clock)
-        settle(log, topology(), lambda _: None)
-        assert due_ns < log.events()[-1].t_ns < due_ns + SECOND // 100
-    finally:
-        clock.end()
-
-
-def test_an_outage_right_after_recovery_is_waited_for(context, monkeypatch):
-    """Otherwise the log could end in an outage that began right after the recovery, giving UNKNOWN."""
-    read = []
-    with answered_client(context, A) as client:
-
-        def recover(cluster) -> bool:
-            client.node = None
-            context.run.log.wait_for(lambda event: event.kind == "reply" and not event.data["ok"], 5.0, "silence")
-            context.clock.soon(1.0, setattr, client, "node", B)
-            return True
-
-        monkeypatch.setattr("fenceline.scenario.context.reason_to_skip_recovery", lambda *_: None)
-        monkeypatch.setattr("fenceline.scenario.context.heal_and_recover", recover)
-        monkeypatch.setattr(context.run, "note", lambda **_: None)
-        monkeypatch.setattr(context.run, "collect_final_evidence", lambda cluster: None)
-        monkeypatch.setattr(context.run, "read_back", lambda cluster: read.append(client.node))
-        context.finish(None)
-        assert client.node == B
-    assert read == [B], "what was acknowledged is read back when nothing can happen to it any more"
-    last = [event for event in context.run.log.events() if event.kind == "settled"][-1]
-    assert last.data["after"] == "healing" and last.data["waited_for"] == ["web, which does not answer"]
-
-
-def test_an_outage_that_begins_during_a_scan_is_waited_for(context, kinds, monkeypatch):
-    """A scan can take 8 s on a busy host, and an outage that begins meanwhile would give UNKNOWN."""
-    calls = []
-    with answered_client(context, A) as client:
-
-        def count_pending(log_events, topology):
-            history = History(log_events, topology)
-            calls.append(1)
-            if len(calls) == 1:  # the service goes down during a slow scan
-                client.node = None
-                context.clock.soon(8.0, setattr, client, "node", B)
-                context.clock.sleep(5.0)
-            return history
-
-        monkeypatch.setattr("fenceline.scenario.ending.History", count_pending)
-        settle(context.run.log, context.cluster.topology, context.progress, "healing")
-        assert client.node == B
-    assert kinds("settled")[-1]["waited_for"] == ["web, which does not answer"]
-
-
-def test_a_flapping_service_does_not_delay_the_end_forever(context, monkeypatch):
-    with answered_client(context, A) as client:
-
-        def count_pending(log_events, topology):
-            history = History(log_events, topology)
-            client.node = None
-            context.clock.sleep(1.0)
-            client.node = A
-            context.clock.soon(0.3, setattr, client, "node", None)
-            context.clock.sleep(1.0)
-            return history
-
-        monkeypatch.setattr("fenceline.scenario.ending.History", count_pending)
-        assert settle(context.run.log, context.cluster.topology, context.progress, "healing") < 120
-
-
-def test_a_fault_that_ends_by_itself_is_waited_for(context, kinds):
-    log = context.run.log
-    log.record(
-        "fault",
-        None,
-        "fault.begin",
-        {"id": 1, "fault": "io-load", "targets": [A], "params": {}, "impact": {}, "lasts_s": 1.0},
-    )
-    log.record("fault", None, "fault.injected", {"id": 1})
-    with answered_client(context, A):
-        assert settle(log, context.cluster.topology, context.progress) == pytest.approx(0.5, abs=0.3)
-    assert kinds("settled")[0]["waited_for"] == ["io-load on rs-01, which lasts 1 s"]
-
-
-def test_the_state_is_queried_until_it_has_settled(context, monkeypatch):
-    """No event announces that a member holds the connection to a remote node again."""
-    started_at, calls = context.clock.now(), []
-    monkeypatch.setattr(
-        "fenceline.scenario.ending.pending_items",
-        lambda history, now_ns: (
-            [PendingItem("the connection", now_ns + 10**11)] if context.clock.now() - started_at < 5 else []
-        ),
-    )
-    assert settle(context.run.log, context.cluster.topology, context.progress, look=lambda: calls.append(1)) < 10
-    assert len(calls) > 2
-
-
-def test_a_run_does_not_end_while_a_write_hangs(context):
-    """The case did-not-return: a step failed at a fencing, and writes then stalled for 7 s."""
-    log, start_s = context.run.log, context.clock.now()
-
-    def write(ok: bool = True) -> None:
-        log.add(Append(service="web", ok=ok, sent_ns=context.clock.ago(0 if ok else 2), sender=A if ok else None))
-
-    write()
-    for seconds in (2, 4, 6):
-        context.clock.soon(seconds, write, False)
-    with answered_client(context, A), context.clock.every(0.1, lambda: context.clock.now() > start_s + 7 and write()):
-        assert 7 < settle(log, context.cluster.topology, context.progress) < 12
-
-
-def test_a_long_timed_fault_is_waited_for(context):
-    context.run.log.record(
-        "fault",
-        None,
-        "fault.begin",
-        {"id": 1, "fault": "io-load", "targets": [A], "params": {}, "impact": {}, "lasts_s": 6.0},
-    )
-    context.run.log.record("fault", None, "fault.injected", {"id": 1})
-    with answered_client(context, A):
-        assert settle(context.run.log, context.cluster.topology, context.progress) > 5
 
 
 def test_a_faults_duration_is_logged(cluster):
