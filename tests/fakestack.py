@@ -5,6 +5,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Any
 
 from fenceline.core.errors import FencelineError
+from fenceline.model.booleans import PACEMAKER
 from fenceline.stacks.pacemaker.cib import cluster_properties
 from fenceline.stacks.state import ClusterState, MemberState, ResourceState
 
@@ -58,6 +59,7 @@ class FakeStack:
             "seen_by": node or nodes[0],
             "quorate": True,
             "coordinator": nodes[0],
+            "maintenance": PACEMAKER.is_true(self.properties.get("maintenance-mode", "")),
             "members": tuple(
                 MemberState(name, cluster.is_running(name), name in self.standbys, maintenance=name in self.maintained)
                 for name in cluster.topology.service_nodes

@@ -17,7 +17,7 @@ from fenceline.chaos.executor import ScheduleExecutor, run_chaos
 from fenceline.chaos.history import open_chaos_history
 from fenceline.chaos.outcome import InterruptedAfterVerdict
 from fenceline.chaos.schedule import SCHEDULE_FILE, ScheduleError, load_schedule, parse_schedule
-from fenceline.core.errors import ClusterError, FaultError
+from fenceline.core.errors import ClusterError, CommandIgnored, FaultError
 from fenceline.core.progress import Progress
 from fenceline.faults.base import FAULTS, OnNode, fault
 from fenceline.faults.claims import OneShot
@@ -288,6 +288,30 @@ def test_an_ineffective_fault_is_recorded_and_healed(context, tickle):
     executor = ScheduleExecutor(context, schedule({"fault": "tickle", "with": {"node": A}, "at": 0, "for": 0.1}))
     executor.run()
     assert event_data(context, "fault.unconfirmed") and event_data(context, "fault.healed") and executor.confirmed == 0
+
+
+def test_a_botched_command_counts_as_an_effect(context, tickle, monkeypatch):
+    monkeypatch.setattr(FAULTS["tickle"], "confirm", Mock(side_effect=CommandIgnored("it hangs")))
+    executor = ScheduleExecutor(context, schedule({"fault": "tickle", "with": {"node": A}, "at": 0, "for": 0.1}))
+    executor.run()
+    assert executor.confirmed == 1
+
+
+def test_a_healing_that_fails_under_another_fault_is_repeated_when_that_has_ended(context, tickle, monkeypatch):
+    def heal(fault, cluster):
+        if cluster.faults.active_by_name("file-exhaustion"):
+            raise ClusterError("Too many open files in system")
+
+    monkeypatch.setattr(FAULTS["tickle"], "heal", heal)
+    for method in ("confirm", "confirm_healed"):
+        monkeypatch.setattr(FAULTS["file-exhaustion"], method, Mock(return_value={}))
+    actions = (
+        {"fault": "tickle", "with": {"node": A}, "at": 0, "for": 0.2},
+        {"fault": "file-exhaustion", "with": {"node": A}, "at": 0.1, "for": 0.3},
+    )
+    ScheduleExecutor(context, schedule(*actions)).run()
+    assert [data["id"] for data in event_data(context, "fault.unhealed")] == ["1"]
+    assert [data["id"] for data in event_data(context, "fault.healed")] == ["2", "1"]
 
 
 def test_a_bug_in_a_fault_breaks_the_run(context, tickle, monkeypatch):

@@ -296,6 +296,7 @@ def test_properties_are_set_and_restored(cluster):
     cluster.stack.set_property = namespace.__setitem__
     cluster.stack.property = cluster.stack.original_property = namespace.get
     cluster.stack.delete_property = namespace.pop
+    cluster.state = lambda: SimpleNamespace(maintenance=namespace["maintenance-mode"] == value)
     fault = make_fault(name)
     with pytest.raises(FaultError, match="not confirmed"):
         fault.confirm(cluster, 0)

@@ -2,12 +2,11 @@
 
 from __future__ import annotations
 
-from unittest.mock import Mock
-
 import pytest
 
 from fenceline.core.errors import CommandIgnored, FaultError
 from fenceline.faults import make_fault
+from fenceline.model.event import Reply
 from fenceline.model.load import load_topology
 from tests.fakes import make_cluster
 
@@ -49,20 +48,33 @@ def test_a_move_that_only_a_takeover_can_show_is_blamed_on_the_cluster(tmp_path,
 
 @pytest.mark.parametrize(
     ("earlier", "is_blamed"),
-    [("", True), ("healthy fault", False), ("fault unhealthy", False), ("fault unhealthy healthy", True)],
+    [
+        ("", True),
+        ("command", True),
+        ("healthy fault", False),
+        ("fault unhealthy", False),
+        ("fault unhealthy healthy", True),
+        ("fault outage", True),
+    ],
 )
-def test_a_refused_move_is_blamed_only_on_a_cluster_that_has_recovered(cluster, earlier, is_blamed):
+def test_a_dropped_move_is_blamed_on_a_cluster_that_had_recovered_or_went_down(cluster, earlier, is_blamed):
     events = {
         "fault": ("fault.begin", {"id": 0, "fault": "reset", "targets": [], "params": {}}),
+        "command": ("fault.begin", {"id": 0, "fault": "command"}),
         "healthy": ("health", {"problems": []}),
         "unhealthy": ("health", {"problems": ["rs-02 does not replicate"]}),
     }
-    for name in earlier.split():
+    for name in earlier.removesuffix(" outage").split():
         cluster.log.record("stack", None, *events[name])
-    cluster.stack.move = Mock(side_effect=CommandIgnored("refused"))
-    with pytest.raises(FaultError, match="refused") as raised:
+
+    def move(service, node):
+        cluster.log.add(Reply(service=service, ok="outage" not in earlier, sent_ns=0))
+        raise CommandIgnored("gave up")
+
+    cluster.stack.move = move
+    with pytest.raises(FaultError, match="gave up") as raised:
         cluster.faults.inject(make_fault("move", service="web", node="rs-02"))
-    assert isinstance(raised.value.__cause__, CommandIgnored) is is_blamed
+    assert isinstance(raised.value, CommandIgnored) is is_blamed
 
 
 def test_a_reset_is_confirmed_although_fencing_ends_the_boot(cluster):

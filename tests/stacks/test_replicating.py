@@ -5,12 +5,18 @@ from __future__ import annotations
 import base64
 import json
 import subprocess
-from unittest.mock import Mock
 
 import pytest
 import yaml
 
-from fenceline.core.errors import ClusterError, CommandFailed, CommandIgnored, FencelineError, UnreadableOutput
+from fenceline.core.errors import (
+    ClusterError,
+    CommandFailed,
+    CommandIgnored,
+    FencelineError,
+    MachineError,
+    UnreadableOutput,
+)
 from fenceline.guest.seed import SeedDisk
 from fenceline.model.load import TopologyError, load_topology, load_with_overrides
 from fenceline.observe.guests import late_ns
@@ -194,36 +200,62 @@ def test_a_refused_switchover_says_why_and_keeps_the_priorities():
         return results[0].stdout
 
     stack.command = command
-    with pytest.raises(CommandIgnored, match=r"refuses to switch over to .*: NOGOOD"):
+    with pytest.raises(ClusterError, match=r"refuses to switch over to .*: NOGOOD"):
         stack._switch_over(*SENTINEL.cluster_nodes[:2])
     assert [line.split()[-1] for line in results[0].stderr.splitlines()] == ["0", "7"]
 
 
-def test_a_refused_switchover_counts_against_the_cluster():
-    stack = make_stack(SENTINEL, {}, "secret", lambda node: True)
-    stack.command = lambda arguments, node: "reply NOGOODSLAVE No suitable replica to promote"
-    with pytest.raises(CommandIgnored):
-        stack._switch_over(*SENTINEL.cluster_nodes[:2])
+def patroni_that_replies(reply):
+    """Return a Patroni stack whose answer to a switchover is ``reply``: (curl's exit status, body), or an error."""
+
+    def answer(command):
+        if "/switchover" not in str(command):
+            return 0, patroni_status()
+        if isinstance(reply, Exception):
+            raise reply
+        return reply
+
+    session = FakeSession("any")
+    session.answer = answer
+    return make_stack(PATRONI, dict.fromkeys(PATRONI.nodes, session), "secret", lambda node: True)
 
 
 @pytest.mark.parametrize(
-    ("target", "curl_status", "error"),
+    ("target", "reply", "error"),
     [
-        ("db-02", 22, CommandIgnored),
-        ("db-02", 7, CommandFailed),
-        ("db-01", 22, ClusterError),
-        ("db-03", 22, ClusterError),
+        ("db-02", (22, "switchover is not possible: no good candidates have been found"), ClusterError),
+        ("db-02", (22, "failed to write failover key into DCS"), ClusterError),
+        ("db-02", (7, ""), CommandFailed),
+        ("db-01", (0, ""), ClusterError),
+        ("db-03", (0, ""), ClusterError),
+        ("db-02", (22, "Switchover failed"), CommandIgnored),
+        ("db-02", (0, 'Switched over to "db-03" instead of "db-02"'), CommandIgnored),
     ],
-    ids=["refused", "not delivered", "to the primary", "to an asynchronous replica"],
+    ids=["refused", "not stored", "not delivered", "to the primary", "to an asynchronous replica", "failed", "astray"],
 )
-def test_patroni_is_blamed_only_for_refusing_a_valid_switchover(target, curl_status, error):
-    session = FakeSession("any")
-    session.answer = lambda command: (0, patroni_status())
-    stack = make_stack(PATRONI, dict.fromkeys(PATRONI.nodes, session), "secret", lambda node: True)
-    stack.command = Mock(side_effect=CommandFailed("curl failed", "no good candidates", curl_status))
+def test_patroni_is_blamed_only_for_a_switchover_that_it_accepted(target, reply, error):
     with pytest.raises(FencelineError) as raised:
-        stack.move("pgsql", target)
+        patroni_that_replies(reply).move("pgsql", target)
     assert raised.type is error
+
+
+@pytest.mark.parametrize("reply", [(22, "Switchover status unknown"), (28, ""), MachineError("connection lost")])
+def test_a_switchover_that_is_still_under_way_is_left_to_observation(reply):
+    stack = patroni_that_replies(reply)
+    stack.move("pgsql", "db-02")
+    assert not stack.has_moves("pgsql")
+
+
+@pytest.mark.parametrize("failsafe_mode", [True, False])
+def test_without_etcd_a_primary_in_failsafe_mode_is_unmanaged(failsafe_mode):
+    settings = PATRONI.stack.model_copy(update={"failsafe_mode": failsafe_mode})
+    session = FakeSession("any")
+    sessions = dict.fromkeys(PATRONI.nodes, session)
+    stack = make_stack(PATRONI.model_copy(update={"stack": settings}), sessions, "secret", lambda node: True)
+    session.answer = lambda command: (0, patroni_status())
+    assert stack.state().resources[0].managed
+    session.answer = lambda command: (0, patroni_status().replace('"members"', '"error"'))
+    assert stack.state().resources[0].managed is not failsafe_mode
 
 
 def test_the_synchronous_standby_is_the_last_replica():

@@ -26,7 +26,7 @@ from fenceline.chaos.schedule import (
 )
 from fenceline.chaos.states import StateTracker, track_states
 from fenceline.core.clock import Flag, Task
-from fenceline.core.errors import ClusterError, FaultError, FencelineError
+from fenceline.core.errors import ClusterError, CommandIgnored, FaultError, FencelineError
 from fenceline.core.project import current_project
 from fenceline.faults import ActiveFault, duration_of, make_fault
 from fenceline.faults.requirements import local_environment, unmet_requirements
@@ -222,16 +222,21 @@ class ScheduleExecutor:
         cluster, state = self.context.cluster, self.context.cluster.faults.state
 
         def must_wait() -> bool:
-            # An attempt that has failed may have needed any machine.
-            needed = cluster.machines if active.should_end else ()
-            return bool(state.heal_obstacle(active)) or any(map(state.keeping_down, needed))
+            if state.heal_obstacle(active):
+                return True
+            if not active.should_end:
+                return False
+            # An attempt has failed. It may have needed any machine, or a node that can start a program.
+            return any(map(state.keeping_down, cluster.machines)) or state.shares_machine(active)
 
+        was_hindered = state.shares_machine(active)  # the other fault may end before the attempt does
         self._heal(active)
-        while not active.healed and must_wait():
+        while not active.healed and (was_hindered or must_wait()):
             if self._finished.wait(_OBSTACLE_POLL_S):
                 self._obstructed.append(active)
                 return
             if not must_wait():
+                was_hindered = state.shares_machine(active)
                 self._heal(active)
 
     def _heal(self, active: ActiveFault) -> None:
@@ -282,7 +287,7 @@ class ScheduleExecutor:
             return self.tracker.active_node(service)
 
     def _inject(self, number: int, action: Action, fault: Any) -> ActiveFault | None:
-        """Inject ``fault`` and return it. If it has no effect, undo it and return None."""
+        """Inject ``fault`` and return it. If it is not confirmed, undo it and return None."""
         faults = self.context.cluster.faults
         earlier_ids = [active.id for active in faults.active]
         self._record_situation(number, action, fault)
@@ -291,6 +296,9 @@ class ScheduleExecutor:
             active = faults.inject(fault, generated=True)
         except FaultError as error:
             self.context.progress(f"  {error.message}")
+            if isinstance(error, CommandIgnored):
+                with self._lock:
+                    self.confirmed += 1
             for leftover in [
                 candidate for candidate in faults.active if candidate.id not in earlier_ids and candidate.fault is fault
             ]:

@@ -88,7 +88,7 @@ class FaultError(FencelineError):
 
 
 class CommandIgnored(FaultError):
-    """The cluster refused a valid command, or did not carry it out. The judge decides whose failure that is."""
+    """The cluster accepted a command, and then hung or failed. The judge decides whose failure that is."""
 
 
 class CheckFailed(AssertionError):

@@ -40,7 +40,7 @@ _TEXTS = {
     "drbd.disk": ("notice", "the disk of DRBD {resource} is {disk}, and its peer's is {peer_disk}"),
     "rc.failed": ("error", "the boot command `{command}` exited with status {status}"),
     "command": ("notice", "`{command}` exited with status {status}"),
-    "fault.unconfirmed": ("error", "a fault had no effect: {reason}"),
+    "fault.unconfirmed": ("error", "a fault was not confirmed: {reason}"),
     "ready": ("notice", "the cluster is healthy, and {service} answers"),
     "broken": ("error", "the harness failed: {reason}"),
 }

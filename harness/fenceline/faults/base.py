@@ -13,7 +13,15 @@ from collections.abc import Callable, Iterable, Iterator
 from dataclasses import MISSING, asdict, dataclass, fields
 from typing import TYPE_CHECKING, Any, ClassVar, Protocol, cast
 
-from fenceline.core.errors import ClusterError, CommandIgnored, FaultError, FencelineError, MachineError, Timeout
+from fenceline.core.errors import (
+    ClusterError,
+    CommandIgnored,
+    FaultError,
+    FencelineError,
+    MachineError,
+    Timeout,
+    UnreadableOutput,
+)
 from fenceline.core.interrupts import interruptible_only_at_waits
 from fenceline.core.registry import Registry
 from fenceline.faults.claims import OneShot, PowerOf, UnitOf, claims_of, ended_by_restart_of, healed_inside
@@ -28,6 +36,7 @@ from fenceline.model.event import (
     FaultUnconfirmed,
     FaultUnhealed,
     PoweredOff,
+    events_of,
     is_event,
 )
 
@@ -266,6 +275,7 @@ class FaultControl:
                 if it has no effect.
 
         Raises:
+            CommandIgnored: If the cluster accepts the fault's command and does not carry it out.
             FaultError: If the fault is refused, cannot be injected or has no effect. The run is then INVALID.
         """
         self._before_change()
@@ -310,11 +320,21 @@ class FaultControl:
             log.add(
                 FaultUnconfirmed(id=str(fault_id), reason=error.message, was_ignored=isinstance(error, CommandIgnored))
             )
-            raise FaultError(
-                f"the fault {fault.name} on {', '.join(fault.targets) or 'the cluster'} had no effect: {error.message}"
-            ) from error
+            raise self._unconfirmed_error(active, error) from error
         log.add(FaultConfirmed(id=str(fault_id), evidence=active.evidence))
         return active
+
+    def _unconfirmed_error(self, active: ActiveFault, error: FencelineError) -> FaultError:
+        fault = active.fault
+        subject = f"{fault.name} on {', '.join(fault.targets) or 'the cluster'}"
+        if isinstance(error, CommandIgnored):
+            return CommandIgnored(f"the cluster accepted {subject}, but did not complete it: {error.message}")
+        for event in events_of(PoweredOff, self._cluster.log.events()):
+            if event.node in fault.targets and event.t_ns >= active.begun_ns:
+                return FaultError(
+                    f"the fault {subject} was not confirmed, although {event.node} {event.description}: {error.message}"
+                )
+        return FaultError(f"the fault {subject} had no effect: {error.message}")
 
     def refusal_reason(self, fault: Fault) -> str | None:
         """Return why a fault cannot be injected into this cluster now, or None if it can."""
@@ -459,6 +479,28 @@ def wait_for_event(cluster: ClusterHandle, predicate: Callable, within: float, w
         return cluster.log.wait_for(predicate, within, what, since_ns)[1]
     except Timeout as error:
         raise FaultError(f"not confirmed: {error.message}") from error
+
+
+def wait_until_shown(
+    cluster: ClusterHandle, is_shown: Callable[[], bool], within: float, what: str, error: type[FaultError] = FaultError
+) -> float:
+    """Wait until the cluster shows the result of a command, and return the seconds waited.
+
+    A query that fails is repeated, because a node may hang or be fenced while it carries the command out.
+
+    Raises:
+        error: If ``is_shown`` is not true within ``within`` seconds.
+    """
+
+    def is_answered_and_shown() -> bool:
+        try:
+            return is_shown()
+        except UnreadableOutput:
+            raise
+        except (ClusterError, MachineError, Timeout):
+            return False
+
+    return cluster.poll(is_answered_and_shown, within, what, error)
 
 
 def wait_for_reaction(cluster: ClusterHandle, has_reacted: Callable[[], bool], within: float) -> bool:

@@ -5,6 +5,7 @@ from __future__ import annotations
 import math
 from typing import TYPE_CHECKING
 
+from fenceline.core.errors import FaultError
 from fenceline.model.event import PoweredOff, PoweredOn, is_event
 
 if TYPE_CHECKING:
@@ -12,6 +13,7 @@ if TYPE_CHECKING:
 
 #: Waits for the units that set a guest up. The wait is short, because another fault may block them.
 AWAIT_SETUP = "timeout 20 sh -c 'while systemctl list-jobs --no-legend | grep -q fenceline; do sleep 0.5; done'"
+_TIMED_OUT = 124  # the exit status of timeout(1)
 
 
 def has_rebooted_during(cluster: ClusterHandle, node: str, fault: object = None) -> bool:
@@ -33,6 +35,18 @@ def wait_until_booted(cluster: ClusterHandle, node: str, extra_s: float = 0.0) -
     session.wait(extra_s + cluster.boot_deadline)
     if has_rebooted_during(cluster, node):
         session.run(AWAIT_SETUP, within=cluster.boot_deadline, check=False)
+
+
+def require_setup_done(cluster: ClusterHandle, node: str) -> None:
+    """Wait until Fenceline's boot script has ended on ``node``, before a fault that would make its commands fail.
+
+    Nothing repeats that script, so the cluster would be blamed for software that was never started.
+
+    Raises:
+        FaultError: If the script is still waiting, for example for a disk.
+    """
+    if cluster.session(node).run(AWAIT_SETUP, within=cluster.boot_deadline, check=False).status == _TIMED_OUT:
+        raise FaultError(f"{node} is still booting")
 
 
 def has_kernel(cluster: ClusterHandle, node: str) -> bool:

@@ -14,7 +14,7 @@ from fenceline.faults.base import OnNode, is_event, wait_for_event
 from fenceline.faults.boot import wait_until_booted
 from fenceline.faults.claims import Claim, guest_claim, power_claim
 from fenceline.faults.step_text import StepText
-from fenceline.model.event import AgentStart, PoweredOff, Tick
+from fenceline.model.event import AgentStart, PoweredOff, Tick, events_of
 from fenceline.stacks.attached import AttachedStack
 
 if TYPE_CHECKING:
@@ -39,6 +39,22 @@ def confirm_silent(cluster: ClusterHandle, node: str, seconds: float = SILENCE_S
             return
         since_ns = tick.t_ns + 1  # in virtual time the clock has not advanced since that tick
     raise FaultError(f"not confirmed: {node}'s agent still runs")
+
+
+def confirm_stopped(cluster: ClusterHandle, node: str, since_ns: int) -> dict[str, Any]:
+    """Return evidence that the guest of a node that lost power after ``since_ns`` has stopped.
+
+    Raises:
+        FaultError: If its agent still ticks, and not because fencing has switched the node on again.
+    """
+    try:
+        confirm_silent(cluster, node)
+    except FaultError:
+        starts = events_of(AgentStart, cluster.log.events())
+        if any(start.node == node and start.t_ns >= since_ns for start in starts):
+            return {"agent": "has started again"}
+        raise
+    return {"agent": f"silent for {SILENCE_S:g} s"}
 
 
 def wait_for_tick(cluster: ClusterHandle, node: str, within: float) -> float:

@@ -171,6 +171,11 @@ class FaultState:
                 return f"a reset of {node} would end {other}: heal it first"
         return None
 
+    def shares_machine(self, active: ActiveFault) -> bool:
+        """Return whether another fault acts inside a target of ``active``, where it may make the healing fail."""
+        claims = (claim for other in self._active if other is not active for claim in self.held_by(other))
+        return any(isinstance(claim.resource, str) and claim.machine in active.fault.targets for claim in claims)
+
     def _is_off(self, node: str) -> bool:
         return self._cluster.machine(node).power() is Power.OFF
 

@@ -13,6 +13,7 @@ from collections.abc import Collection, Iterable
 from dataclasses import replace
 from typing import TYPE_CHECKING
 
+from fenceline.model.booleans import PACEMAKER
 from fenceline.model.fencing import SBD, SCSI
 from fenceline.model.impact import ANY_NODE, Impact, Link
 from fenceline.model.storage import StorageKind, storage_kinds, storage_kinds_in
@@ -327,9 +328,9 @@ def external_access_lost(topology: Topology, node: str, cut: Collection[str]) ->
 
 def property_set(topology: Topology, key: str | None, value: str | None) -> Impact:
     """Return the impact of setting a cluster property. Only maintenance mode and disabled fencing have one."""
-    if (key, value) == ("maintenance-mode", "true"):
+    if key == "maintenance-mode" and PACEMAKER.is_true(value or ""):
         return Impact(unmanaged=frozenset(topology.services))
-    if (key, value) == ("stonith-enabled", "false"):
+    if key == "stonith-enabled" and PACEMAKER.is_false(value or ""):
         # Pacemaker then treats every lost node as fenced, but a lock manager still waits for real fencing
         nodes = frozenset(topology.service_nodes)
         return Impact(unfenceable=nodes) if topology.cluster_mountpoints else Impact(assumed_fenced=nodes)

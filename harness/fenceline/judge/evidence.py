@@ -136,14 +136,17 @@ def _owners(history: History, service: str, at_ns: int) -> list[str]:
 
 
 def _judge_faults(history: History, tally: Tally) -> None:
-    ignored = [record for record, _ in ignored_commands(history)]  # "stack stops on request" reports these
+    ignored = [record for record, _ in ignored_commands(history)]  # "stack stops on request" judges these
+    # Such a command ends a written scenario. That is why an action that was anchored to a later event never ran.
+    ends_ns = (given_up.t_ns for record, given_up in ignored_commands(history) if not record.begin.is_generated)
+    ended_ns = min(ends_ns, default=FOREVER)
     for record in fault_records(history):
         if record.confirmed_ns is not None and record.unconfirmed is None:
             if record.is_running_its_course:
                 until = history.at(record.scheduled_end_ns)
                 reason = f"the log ends while {record.title} is still active; it lasts until {until}"
                 tally.add(Verdict.UNKNOWN, history.end_ns, reason, record.begin)
-        elif record not in ignored and not record.begin.is_generated:
+        elif record not in ignored and not record.begin.is_generated and record.begin.t_ns < ended_ns:
             detail = f": {record.unconfirmed.reason}" if record.unconfirmed and record.unconfirmed.reason else ""
             reason = f"the fault {record.title}, begun at {history.at(record.begin.t_ns)}, was never confirmed{detail}"
             if record.begin.fault == AWAITED:
@@ -154,7 +157,7 @@ def _judge_faults(history: History, tally: Tally) -> None:
 def _judge_chaos(history: History, tally: Tally) -> None:
     """Require that at least one generated fault took effect, unless the cluster failed before the first fault."""
     took_effect = any(record.begin.is_generated and record.confirmed_ns for record in fault_records(history))
-    if took_effect:
+    if took_effect or any(ignored_commands(history)):
         return
     for episode in history.of(EpisodeBegin):
         if healthy_cluster_fences_nobody(history).verdict is not Verdict.FAIL:

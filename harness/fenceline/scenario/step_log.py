@@ -12,7 +12,7 @@ from types import FrameType
 
 import pytest
 
-from fenceline.core.errors import CheckFailed, ClusterSilent, FaultError, Undecided
+from fenceline.core.errors import CheckFailed, ClusterSilent, CommandIgnored, FaultError, Undecided
 from fenceline.core.masking import mask_error
 from fenceline.model.event import Step
 from fenceline.model.verdict import Harm
@@ -21,8 +21,8 @@ from fenceline.scenario.windows import Windows
 
 #: pytest exits with status 0 after a test that raised one of these.
 SKIPS = pytest.skip.Exception, pytest.xfail.Exception, unittest.SkipTest
-#: These end a scenario without a failure of the cluster or of the harness.
-UNDECIDED_ERRORS = Undecided, *SKIPS
+#: These end a scenario, and leave it to the judge whether the cluster has failed.
+UNDECIDED_ERRORS = Undecided, CommandIgnored, *SKIPS
 _LIBRARY_FOLDERS = tuple(sysconfig.get_path(name) for name in ("stdlib", "purelib", "platlib"))
 
 

@@ -41,6 +41,7 @@ class MemberStatus:
         online: The members whose database it considers running.
         addresses: The addresses that the member has.
         is_paused: Whether automatic failover is switched off.
+        is_failsafe: Whether the primary may go on without quorum, while nothing can replace it.
         redundancy_problems: Why a failover could not happen now.
         ineligible: The members that it would not promote, even if they replicate.
         synchronous: The replicas that commits wait for.
@@ -52,6 +53,7 @@ class MemberStatus:
     online: frozenset[str]
     addresses: frozenset[str]
     is_paused: bool = False
+    is_failsafe: bool = False
     redundancy_problems: tuple[str, ...] = ()
     ineligible: frozenset[str] = frozenset()
     synchronous: frozenset[str] = frozenset()
@@ -74,7 +76,12 @@ class ReplicatingStack(SessionStack):
 
     @abstractmethod
     def _switch_over(self, primary: str, target: str) -> None:
-        """Ask the cluster to make ``target`` the primary. Raise CommandIgnored if it refuses."""
+        """Ask the cluster to make ``target`` the primary. It may still be at work afterwards.
+
+        Raises:
+            ClusterError: If the cluster refuses.
+            CommandIgnored: If it accepts, and then reports a failure.
+        """
 
     def _seed_service(self, node: str, seed: SeedDisk, check: str) -> None:
         """Add the database, keepalived and the start of all units. The bash code ``check`` finds a primary."""
@@ -147,10 +154,11 @@ def cluster_state(topology: Topology, statuses: Mapping[str, MemberStatus], seen
     """Combine the members' ``statuses`` into a cluster state, with the membership as ``seen_by`` sees it."""
     view = statuses[seen_by]
     ((name, service),) = topology.services.items()
+    is_managed = not (view.is_paused or view.is_failsafe)
 
     def resource(kind: str, agent: str, nodes: tuple[str, ...], group: str | None) -> ResourceState:
         role = "Started" if nodes else "Stopped"
-        return ResourceState(f"{name}-{kind}", agent, role, nodes, bool(nodes), False, not view.is_paused, group)
+        return ResourceState(f"{name}-{kind}", agent, role, nodes, bool(nodes), False, is_managed, group)
 
     primaries = (view.primary,) if view.primary and view.primary in view.online else ()
     resources = [resource("primary", topology.stack.kind, primaries, name)]

@@ -51,7 +51,7 @@ def systemd_cluster(cluster: FakeCluster, monkeypatch):
     for node, session in cluster.sessions.items():
         session.answer = answer(node)
         session.wait = lambda within: None
-    monkeypatch.setattr(cluster.stack, "state", lambda real=cluster.stack.state: _online(cluster, real()))
+    monkeypatch.setattr(cluster.stack, "state", lambda node=None, real=cluster.stack.state: _online(cluster, real()))
     return cluster
 
 

@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-import contextlib
-
 import pytest
 
 from fenceline.core.errors import FaultError, MachineError
@@ -42,21 +40,19 @@ def obeying_cluster(cluster):
 
 def test_reset_is_confirmed_by_power_and_agent_events(resettable):
     fault, since = inject(resettable, "reset", node=NODE)
-    with pytest.raises(FaultError, match="rs-01 to boot again"):
-        fault.confirm(resettable, since)
+    assert fault.confirm(resettable, since) == {"node": "did not boot again"}
     resettable.log.record("guest", NODE, "agent.start", {})
     assert "agent_started_after_s" in fault.confirm(resettable, since)
 
 
-@pytest.mark.parametrize(("action", "is_confirmed"), [("off", True), ("status", False)])
-def test_reset_is_confirmed_if_a_fence_device_prevents_the_boot(cluster, action, is_confirmed):
+@pytest.mark.parametrize(("action", "seen"), [("off", "was fenced while it booted"), ("status", "did not boot again")])
+def test_reset_is_confirmed_if_a_fence_device_prevents_the_boot(cluster, action, seen):
     def reset():
         cluster.machines[NODE].power_off("reset")
         cluster.log.record("bmc", NODE, "bmc.done", {"action": action, "ok": True, "error": None})
 
     cluster.machines[NODE].reset = reset
-    with contextlib.nullcontext() if is_confirmed else pytest.raises(FaultError, match="to boot again"):
-        cluster.faults.inject(make_fault("reset", node=NODE))
+    assert cluster.faults.inject(make_fault("reset", node=NODE)).evidence == {"node": seen}
 
 
 def test_power_cut_does_not_confirm_a_reset(resettable):
@@ -96,9 +92,10 @@ def test_node_returns_after_a_reboot(obeying_cluster):
     assert obeying_cluster.machines[NODE].calls == ["power_off crash", "start"]
 
 
-def test_node_that_does_not_return_from_a_reboot_is_an_error(obeying_cluster):
-    with pytest.raises(FaultError, match="rs-01 to boot again"):
-        obeying_cluster.faults.inject(make_fault("reboot", node=NODE))
+def test_node_that_does_not_return_from_a_reboot_cannot_be_healed(obeying_cluster):
+    active = obeying_cluster.faults.inject(make_fault("reboot", node=NODE))
+    with pytest.raises(FaultError, match="a tick of rs-01's agent"):
+        obeying_cluster.faults.heal(active)
 
 
 def test_slow_boot_delays_every_boot(resettable):

@@ -10,6 +10,7 @@ from fenceline.model.verdict import Verdict
 from tests.judge.logs import A, B, Log
 
 WAITED = "waited 90.0 s in vain for the cluster software of rs-01 to stop"
+DISTURBS = Impact(disturbed=frozenset({"web"}))
 
 
 def stop_requested(undone: bool = True, **more: object) -> Log:
@@ -40,7 +41,24 @@ def stop_requested(undone: bool = True, **more: object) -> Log:
         (
             "another fault may have delayed the stop",
             lambda: stop_requested().fault(30, "disk-delay", id=2, impact=Impact(slower_s=30)),
-            Verdict.INVALID,
+            Verdict.UNKNOWN,
+        ),
+        (
+            "a step's command only prepared the test",
+            lambda: stop_requested().fault(18, "command", id=2, healed=19, impact=DISTURBS, ending={"is_manual": True}),
+            Verdict.FAIL,
+        ),
+        (
+            "an anchored action never ran, because the scenario ended",
+            lambda: stop_requested().fault(111, "anchored", id=2, confirmed=False, impact=Impact()),
+            Verdict.FAIL,
+        ),
+        (
+            "it was the only action of a chaos episode",
+            lambda: stop_requested(is_generated=True).add(
+                2, "scenario", None, "chaos", seed=1, profile="admin", mode="random"
+            ),
+            Verdict.FAIL,
         ),
         (
             "a fault without impact cannot have delayed the stop",

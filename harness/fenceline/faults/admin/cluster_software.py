@@ -34,6 +34,7 @@ _PIDWAIT_S = 2.0  # longest time that one pidwait command blocks
 #: The interval for polling whether a node has joined, as a fraction of the time already waited. Without this back-off,
 #: crm_mon would be the main load of a cluster whose node never joins.
 _POLL_BACKOFF = 0.05
+_NOT_STARTED = 9  # the exit status of a script whose daemon has not appeared
 _CIB_DIRECTORY = "/var/lib/pacemaker/cib"
 #: Only one fault at a time may claim this on a node.
 SOFTWARE = "the cluster software"
@@ -343,12 +344,16 @@ class StartInterrupted(OnNode, _SoftwareFault):
         units = [unit.name for unit in software_units(cluster.topology, self.node)]
         main_daemon = _main_daemon(cluster.topology, self.node)
         is_running_command = f"pgrep -x {shlex.quote(main_daemon)} >/dev/null"
-        cluster.session(self.node).run(
+        result = cluster.session(self.node).run(
             f"systemctl --no-block start {' '.join(units)}; "
             f"for i in $(seq 600); do {is_running_command} && break; sleep 0.05; done; "
-            f"{is_running_command} || exit 9; sleep {self.after:g}",
+            f"{is_running_command} || exit {_NOT_STARTED}; sleep {self.after:g}",
             within=120,
+            check=False,
         )
+        if result.status == _NOT_STARTED:
+            raise CommandIgnored(f"{main_daemon} did not appear on {self.node} after its start")
+        result.checked(self.node)
         _systemctl(cluster, self.targets, "stop")
         if lost_power_since(cluster, self.node, since_ns):
             wait_stopped(cluster, self.targets)  # `confirm` does not wait for a node that has been fenced

@@ -12,12 +12,14 @@ from typing import TYPE_CHECKING, Annotated, Any, ClassVar
 
 from fenceline.core.errors import CommandIgnored, FaultError
 from fenceline.faults.admin.cluster_software import SOFTWARE
-from fenceline.faults.base import OnCluster, OnNode, fault, wait_for_reaction
+from fenceline.faults.base import OnCluster, OnNode, fault, wait_for_reaction, wait_until_shown
 from fenceline.faults.claims import Claim, OneShot, software_units
 from fenceline.faults.parameters import SERVICE, NameList, Node, Service, Text
 from fenceline.faults.step_text import StepContext, StepText
 from fenceline.impacts import common_impacts
-from fenceline.model.event import FaultBegin, HealthCheck
+from fenceline.judge.timeline.fault_records import COMMAND
+from fenceline.model.booleans import PACEMAKER
+from fenceline.model.event import FaultBegin, HealthCheck, Request, events_of
 from fenceline.model.impact import Impact
 from fenceline.stacks.attached import Change
 from fenceline.stacks.base import HasProperties, MaintainsNodes, require_ability
@@ -54,11 +56,22 @@ def _had_recovered(cluster: ClusterHandle) -> bool:
     """Return whether a health check has passed after all faults but the one that is being injected."""
     faults = 0
     for event in cluster.log.events():
-        if isinstance(event, FaultBegin):
+        if isinstance(event, FaultBegin) and event.fault != COMMAND:
             faults += 1
         elif isinstance(event, HealthCheck) and not event.problems:
             faults = 0
     return faults <= 1
+
+
+def _was_interrupted(cluster: ClusterHandle, service: str, since_ns: int) -> bool:
+    requests = events_of(Request, cluster.log.events())
+    return any(request.service == service and request.t_ns >= since_ns and not request.ok for request in requests)
+
+
+def _wait_for_maintenance_mode(cluster: ClusterHandle, expected: bool) -> None:
+    """Wait until the cluster reports the ``expected`` mode. The status goes into the log, where the judge needs it."""
+    what = f"the cluster to be {'in' if expected else 'out of'} maintenance mode"
+    wait_until_shown(cluster, lambda: cluster.state().maintenance is expected, _PROPAGATION_TIMEOUT_S, what)
 
 
 @fault
@@ -99,18 +112,20 @@ class Move:
         return frozenset(claims)
 
     def inject(self, cluster: ClusterHandle) -> None:
+        since_ns = cluster.clock.now_ns()
         try:
             cluster.stack.move(self.service, self.node)
         except CommandIgnored as error:
-            if _had_recovered(cluster):
+            if _had_recovered(cluster) or _was_interrupted(cluster, self.service, since_ns):
                 raise
-            # A replica may still be catching up long after a fault was healed.
+            # Patroni drops a switchover to a replica that is still catching up, even long after a fault was healed.
             raise FaultError(f"{error.message}; first wait until the cluster has recovered") from error
 
     def confirm(self, cluster: ClusterHandle, since_ns: int) -> dict[str, Any]:
         # A constraint appears in the configuration immediately, whether or not the service moves. A stack without
         # constraints reports the move only after the takeover.
-        cluster.poll(
+        wait_until_shown(
+            cluster,
             lambda: cluster.stack.has_moves(self.service),
             30,
             f"the cluster to report that {self.service} was moved",
@@ -175,7 +190,7 @@ class ConfigChange(OnCluster):
 
     def incompatibility(self, topology: Topology) -> str | None:
         """Refuse to switch off the fencing of a cluster that has none, which would be confirmed without an effect."""
-        is_fencing_off = (self.key, self.value) == ("stonith-enabled", "false")
+        is_fencing_off = self.key == "stonith-enabled" and PACEMAKER.is_false(self.value)
         return missing_capabilities_reason(topology, ["fencing"]) if is_fencing_off else None
 
     def chaos_exclusion(self, topology: Topology) -> str | None:
@@ -204,7 +219,11 @@ class ConfigChange(OnCluster):
                 all_agree, _PROPAGATION_TIMEOUT_S, f"{self.key} to be {expected} in every member's own copy", FaultError
             )
         except FaultError as error:
-            raise FaultError(f"{error.message}: {values}") from error
+            has_spread_partly = expected in values.values()
+            error_type = CommandIgnored if has_spread_partly else FaultError
+            raise error_type(f"{error.message}: {values}") from error
+        if self.key == _MAINTENANCE_MODE:
+            _wait_for_maintenance_mode(cluster, PACEMAKER.is_true(expected or ""))
         return {self.key: dict(values)}
 
     def confirm(self, cluster: ClusterHandle, since_ns: int) -> dict[str, Any]:
@@ -262,11 +281,10 @@ class Standby(OnNode):
 
     def _wait_for_standby(self, cluster: ClusterHandle, expected: bool) -> dict[str, Any]:
         def matches() -> bool:
-            return any(
-                member.name == self.node and member.standby is expected for member in cluster.stack.state().members
-            )
+            return any(member.name == self.node and member.standby is expected for member in cluster.state().members)
 
-        cluster.poll(
+        wait_until_shown(
+            cluster,
             matches,
             _STANDBY_TIMEOUT_S,
             f"{self.node} to be {'in' if expected else 'out of'} standby",
@@ -296,8 +314,9 @@ class Maintenance(OnCluster):
 
     def confirm(self, cluster: ClusterHandle, since_ns: int) -> dict[str, Any]:
         current = _properties(cluster).property(_MAINTENANCE_MODE)
-        if current != "true":
+        if not PACEMAKER.is_true(current or ""):
             raise FaultError(f"not confirmed: {_MAINTENANCE_MODE} is {current or 'not set'}, not true")
+        _wait_for_maintenance_mode(cluster, True)
         return {_MAINTENANCE_MODE: current}
 
     def heal(self, cluster: ClusterHandle) -> None:
@@ -305,8 +324,9 @@ class Maintenance(OnCluster):
 
     def confirm_healed(self, cluster: ClusterHandle) -> dict[str, Any]:
         current = _properties(cluster).property(_MAINTENANCE_MODE) or ""
-        if current == "true":
-            raise FaultError(f"{_MAINTENANCE_MODE} is still true")
+        if PACEMAKER.is_true(current):
+            raise FaultError(f"{_MAINTENANCE_MODE} is still {current}")
+        _wait_for_maintenance_mode(cluster, False)
         return {_MAINTENANCE_MODE: current}
 
     def change(self) -> tuple[Change, str]:
@@ -363,10 +383,11 @@ class NodeMaintenance(OnNode):
     def _wait_for_maintenance(self, cluster: ClusterHandle, expected: bool) -> dict[str, Any]:
         def matches() -> bool:
             return any(
-                member.name == self.node and member.maintenance is expected for member in cluster.stack.state().members
+                member.name == self.node and member.maintenance is expected for member in cluster.state().members
             )
 
-        cluster.poll(
+        wait_until_shown(
+            cluster,
             matches,
             _PROPAGATION_TIMEOUT_S,
             f"{self.node} to be {'in' if expected else 'out of'} maintenance",

@@ -8,7 +8,7 @@ from functools import partial
 from typing import TYPE_CHECKING, Any, ClassVar, cast
 
 from fenceline.core.errors import FaultError, FencelineError
-from fenceline.faults.base import OnCluster, fault
+from fenceline.faults.base import OnCluster, fault, wait_for_reaction, wait_until_shown
 from fenceline.faults.claims import Claim, UnitOf, guest_claim
 from fenceline.faults.step_text import StepText
 from fenceline.model.impact import Impact
@@ -48,8 +48,9 @@ class PatroniPaused(OnCluster):
         cast(PausesFailover, cluster.stack).pause(paused)
 
     def _await_paused(self, cluster: ClusterHandle, paused: bool) -> dict[str, Any]:
-        waited = cluster.poll(
-            lambda: cluster.stack.state().maintenance is paused,
+        waited = wait_until_shown(
+            cluster,
+            lambda: cluster.state().maintenance is paused,
             20,
             f"Patroni to report that it is {'paused' if paused else 'not paused'}",
             FaultError,
@@ -108,6 +109,7 @@ class EtcdLost(OnCluster):
             return not any(report and report["quorate"] for report in reports)
 
         waited = cluster.poll(is_lost, _QUORUM_TIMEOUT_S, "all members to lose etcd", FaultError)
+        self._log_status(cluster, is_managed=False)
         return {"etcd": "unreachable", "after_s": round(waited, 3)}
 
     def heal(self, cluster: ClusterHandle) -> None:
@@ -117,7 +119,17 @@ class EtcdLost(OnCluster):
         for node in filter(cluster.is_running, cluster.topology.cluster_nodes):
             is_running = partial(_runs_etcd, cluster, node)
             cluster.poll(is_running, _QUORUM_TIMEOUT_S, f"etcd to run on {node}", FaultError)
+        self._log_status(cluster, is_managed=True)
         return {"etcd": "runs"}
+
+    def _log_status(self, cluster: ClusterHandle, is_managed: bool) -> None:
+        """In failsafe mode, log a status that shows whether Patroni manages the database."""
+
+        def is_shown() -> bool:
+            return all(resource.managed is is_managed for resource in cluster.state().resources)
+
+        if self.impact(cluster.topology).unmanaged:
+            wait_for_reaction(cluster, is_shown, _QUORUM_TIMEOUT_S)
 
 
 def _runs_etcd(cluster: ClusterHandle, node: str) -> bool:

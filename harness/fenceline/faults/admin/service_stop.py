@@ -2,10 +2,11 @@
 
 from __future__ import annotations
 
+import contextlib
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any, ClassVar
 
-from fenceline.core.errors import FaultError
+from fenceline.core.errors import ClusterError, FaultError
 from fenceline.faults.base import OnCluster, fault, wait_for_reaction
 from fenceline.faults.claims import Claim
 from fenceline.faults.parameters import Service
@@ -52,7 +53,7 @@ class ServiceStopped(OnCluster):
             raise FaultError(f"not confirmed: the cluster is not configured to keep {self.service} stopped")
 
         def is_stopped() -> bool:
-            return not any(resource.nodes for resource in cluster.stack.state().resources_of(self.service))
+            return not any(resource.nodes for resource in cluster.state().resources_of(self.service))
 
         return {"runs_on": "no node" if wait_for_reaction(cluster, is_stopped, _STOP_TIMEOUT_S) else "a node"}
 
@@ -65,4 +66,6 @@ class ServiceStopped(OnCluster):
     def confirm_healed(self, cluster: ClusterHandle) -> dict[str, Any]:
         if require_ability(cluster.stack, "service switch").is_switched_off(self.service):
             raise FaultError(f"the cluster is still configured to keep {self.service} stopped")
+        with contextlib.suppress(ClusterError):  # the status is only for the log
+            cluster.state()
         return {"told_to_run": True}

@@ -6,7 +6,7 @@ import re
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Annotated, Any, ClassVar
 
-from fenceline.core.errors import FaultError
+from fenceline.core.errors import ClusterError, CommandIgnored, FaultError, Timeout
 from fenceline.faults.admin.cluster_software import SOFTWARE, wait_joined
 from fenceline.faults.base import OnNode, fault
 from fenceline.faults.claims import Claim, UnitOf, guest_claim, software_units
@@ -29,6 +29,8 @@ FAMILY = (
 )
 
 _INSTALL_TIMEOUT_S = 180.0  # package scripts wait for services to move away
+#: dpkg-query(1): a package that is half-installed, unpacked or half-configured.
+_HALF_INSTALLED = ("iH", "iU", "iF")
 
 
 @fault
@@ -49,7 +51,10 @@ class Upgrade(Shutdown):
         shutdown_evidence = super().confirm(cluster, since_ns)
         expected_versions = cluster.upgrade(self.node)
         cluster.power_on(self.node)
-        boot_s = wait_for_boot(cluster, self.node, since_ns)
+        try:
+            boot_s = wait_for_boot(cluster, self.node, since_ns)
+        except FaultError as error:
+            raise CommandIgnored(error.message) from error
         session = cluster.session(self.node)
         session.wait(cluster.boot_deadline)
         *packages, kernel = session.run("dpkg-query -W -f '${Package}=${Version}\\n'; uname -r", within=30).out.split()
@@ -138,7 +143,13 @@ class PackageUpgrade(OnNode):
     def inject(self, cluster: ClusterHandle) -> None:
         if not re.fullmatch(r"[a-z0-9][a-z0-9.+-]+", self.package):
             raise FaultError(f"{self.package!r} is not the name of a package")
-        cluster.session(self.node).run(["sh", "-s", self.package], within=_INSTALL_TIMEOUT_S, text=_REINSTALL_SCRIPT)
+        session = cluster.session(self.node)
+        try:
+            session.run(["sh", "-s", self.package], within=_INSTALL_TIMEOUT_S, text=_REINSTALL_SCRIPT)
+        except (ClusterError, Timeout) as error:
+            if self._version(cluster).startswith(_HALF_INSTALLED):
+                raise CommandIgnored(f"the scripts of {self.package} hung or failed: {error.message}") from error
+            raise
 
     def confirm(self, cluster: ClusterHandle, since_ns: int) -> dict[str, Any]:
         version = self._version(cluster)

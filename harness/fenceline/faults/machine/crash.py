@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING, Any, ClassVar
 
 from fenceline.faults.base import fault, is_event, wait_for_event
 from fenceline.faults.claims import PowerOf
-from fenceline.faults.node import SILENCE_S, SWITCHED_ON, MachineFault, confirm_silent, wait_for_tick
+from fenceline.faults.node import SWITCHED_ON, MachineFault, confirm_stopped, wait_for_tick
 from fenceline.faults.step_text import StepText
 from fenceline.impacts import common_impacts
 from fenceline.machines.protocol import Power
@@ -62,8 +62,7 @@ class PowerOff(MachineFault):
 
     def confirm(self, cluster: ClusterHandle, since_ns: int) -> dict[str, Any]:
         wait_for_event(cluster, is_event(PoweredOff, self.node), 5, f"{self.node} to lose power", since_ns)
-        confirm_silent(cluster, self.node)
-        return {"agent": f"silent for {SILENCE_S:g} s"}
+        return confirm_stopped(cluster, self.node, since_ns)
 
 
 @fault

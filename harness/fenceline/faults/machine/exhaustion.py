@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING, Annotated, Any, ClassVar
 
 from fenceline.core.errors import FaultError, FencelineError
 from fenceline.faults.base import HasEffect, OnNode, TimeLimited, fault
-from fenceline.faults.boot import AWAIT_SETUP, is_up_after_boot, wait_until_booted
+from fenceline.faults.boot import is_up_after_boot, require_setup_done, wait_until_booted
 from fenceline.faults.claims import Claim, guest_claim
 from fenceline.faults.node import GuestFault, wait_for_tick
 from fenceline.faults.parameters import Choice, Count, Percent, Seconds
@@ -192,8 +192,7 @@ class ProcessExhaustion(TimeLimited, GuestFault):
         return common_impacts.node_exhausted(topology, self.node)
 
     def inject(self, cluster: ClusterHandle) -> None:
-        # If the node is booting, Fenceline's boot script would die, and nothing restarts it.
-        cluster.session(self.node).run(AWAIT_SETUP, within=cluster.boot_deadline, check=False)
+        require_setup_done(cluster, self.node)
         # Lower threads-max to 20, the kernel's minimum. The shell that restores it must already be running, and it
         # waits with `read -t` instead of sleep, because no process can be started meanwhile.
         self._run(
@@ -238,6 +237,7 @@ class FileExhaustion(GuestFault):
         return common_impacts.node_exhausted(topology, self.node)
 
     def inject(self, cluster: ClusterHandle) -> None:
+        require_setup_done(cluster, self.node)
         self._run(
             cluster,
             "f=/proc/sys/fs/file-max; [ -e /run/fenceline-files ] || cat $f > /run/fenceline-files; echo 1 > $f",

@@ -102,7 +102,7 @@ class CpuSlow(MachineFault):
 @dataclass(frozen=True)
 class PowerOffTorn(PowerOff):
     """Cuts the power of ``node`` while its disks flush their caches. A random ``percent`` of the cached sectors is
-    written, so a block can be half old and half new (a torn write).
+    written, so a block can be half old and half new (a torn write). If the caches are empty, it is a plain power cut.
     """
 
     percent: Annotated[float, Percent(), "share of the cached sectors that is written"] = 50.0
@@ -120,6 +120,4 @@ class PowerOffTorn(PowerOff):
         torn = next(
             event for event in cluster.log.events() if event.t_ns >= since_ns and is_event(TornWrite, self.node)(event)
         )
-        if not torn.written:
-            raise FaultError(f"not confirmed: the disks of {self.node} had nothing in their caches")
         return {**evidence, "sectors_written": torn.written, "sectors_lost": torn.lost}

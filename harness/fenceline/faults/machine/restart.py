@@ -15,7 +15,7 @@ from fenceline.faults.background import start_worker, stop_worker
 from fenceline.faults.base import fault, is_event, wait_for_event
 from fenceline.faults.claims import Claim, power_claim
 from fenceline.faults.machine.crash import PowerOff
-from fenceline.faults.node import SWITCHED_ON, confirm_silent, wait_for_boot, wait_for_tick
+from fenceline.faults.node import SWITCHED_ON, confirm_stopped, lost_power_since, wait_for_boot, wait_for_tick
 from fenceline.faults.parameters import Nodes, Seconds
 from fenceline.faults.step_text import StepText, all_members
 from fenceline.impacts import common_impacts
@@ -37,10 +37,8 @@ FAMILY = (
 _SHUTDOWN_TIMEOUT_S = 90.0  # the cluster first moves the node's services away
 
 
-def _wait_for_boot_unless_fenced(
-    cluster: ClusterHandle, node: str, since_ns: int, extra_s: float = 0.0
-) -> dict[str, Any]:
-    """Wait until a node that was reset has booted, and return the evidence. The cluster may switch it off first."""
+def _boot_evidence(cluster: ClusterHandle, node: str, since_ns: int, extra_s: float = 0.0) -> dict[str, Any]:
+    """Wait for a node that was restarted to boot. The fault has had its effect even if the node stays down."""
     try:
         return {"agent_started_after_s": round(wait_for_boot(cluster, node, since_ns, extra_s), 3)}
     except FaultError:
@@ -49,7 +47,8 @@ def _wait_for_boot_unless_fenced(
         events = (event for event in cluster.log.events() if event.node == node and event.t_ns >= since_ns)
         if any(is_fencing(event) or is_switched_off(event) for event in events):
             return {"node": "was fenced while it booted"}
-        raise
+    confirm_stopped(cluster, node, since_ns)
+    return {"node": "did not boot again"}
 
 
 @fault
@@ -66,7 +65,7 @@ class Reset(PowerOff):
 
     def confirm(self, cluster: ClusterHandle, since_ns: int) -> dict[str, Any]:
         wait_for_event(cluster, is_event(PoweredOff, self.node, why="reset"), 5, f"the reset of {self.node}", since_ns)
-        return _wait_for_boot_unless_fenced(cluster, self.node, since_ns)
+        return _boot_evidence(cluster, self.node, since_ns)
 
 
 @fault
@@ -107,7 +106,7 @@ class SlowBoot(PowerOff):
 
     def confirm(self, cluster: ClusterHandle, since_ns: int) -> dict[str, Any]:
         wait_for_event(cluster, is_event(PoweredOff, self.node, why="reset"), 5, f"the reset of {self.node}", since_ns)
-        evidence = _wait_for_boot_unless_fenced(cluster, self.node, since_ns, self.seconds)
+        evidence = _boot_evidence(cluster, self.node, since_ns, self.seconds)
         boot_s = evidence.get("agent_started_after_s", self.seconds)
         if boot_s < self.seconds - 1:
             raise FaultError(f"not confirmed: {self.node} booted within {boot_s:.1f} s")
@@ -155,11 +154,16 @@ class PowerOffSeveral:
 
     def confirm(self, cluster: ClusterHandle, since_ns: int) -> dict[str, Any]:
         for node in self.nodes:
-            wait_for_event(cluster, is_event(PoweredOff, node), 5, f"{node} to lose power", since_ns)
+            try:
+                wait_for_event(cluster, is_event(PoweredOff, node), 5, f"{node} to lose power", since_ns)
+            except FaultError:
+                was_off_already = cluster.machine(node).power() is Power.OFF
+                if not (was_off_already and any(lost_power_since(cluster, other, since_ns) for other in self.nodes)):
+                    raise
         # A node may already be running again, because fencing switched it on. That does not disprove the power cut.
         silent = [node for node in self.nodes if cluster.machine(node).power() is Power.OFF]
         for node in silent:
-            confirm_silent(cluster, node)
+            confirm_stopped(cluster, node, since_ns)
         cut_times_ns = [
             event.t_ns
             for event in cluster.log.events()
@@ -206,7 +210,7 @@ class Shutdown(PowerOff):
             if self._is_shutting_down(cluster):
                 raise CommandIgnored(error.message) from error
             raise
-        confirm_silent(cluster, self.node)
+        confirm_stopped(cluster, self.node, since_ns)
         return {"off_after_s": round(shutdown_s, 3)}
 
     def _is_shutting_down(self, cluster: ClusterHandle) -> bool:
@@ -228,4 +232,4 @@ class Reboot(Shutdown):
     def confirm(self, cluster: ClusterHandle, since_ns: int) -> dict[str, Any]:
         evidence = super().confirm(cluster, since_ns)
         cluster.power_on(self.node)
-        return {**evidence, "agent_started_after_s": round(wait_for_boot(cluster, self.node, since_ns), 3)}
+        return evidence | _boot_evidence(cluster, self.node, since_ns)

@@ -5,15 +5,14 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from fenceline.judge.check_results import Tally, TimeLimit
-from fenceline.judge.exemptions.scenario import manual_changes
 from fenceline.judge.registry import invariant
 from fenceline.judge.timeline.causes import causes_of
-from fenceline.judge.timeline.fault_records import FaultRecord, fault_records
+from fenceline.judge.timeline.fault_records import COMMAND, FaultRecord, fault_records
 from fenceline.judge.timeline.history import History
 from fenceline.judge.timeline.intervals import Span
 from fenceline.model.event import FaultStage
 from fenceline.model.impact import Impact
-from fenceline.model.verdict import CheckResult
+from fenceline.model.verdict import CheckResult, Verdict
 
 
 @invariant(
@@ -22,19 +21,25 @@ from fenceline.model.verdict import CheckResult
     violated_when=(
         "An administrator stopped the cluster stack on a member, and 90 s later it was still running, although no "
         "other fault was active and the member had not been fenced. The same applies to a shutdown that hangs, to a "
-        "member that does not rejoin after an upgrade, and to a switchover that a stack without constraints refuses "
-        "or does not carry out."
+        "member that does not rejoin after an upgrade, and to a switchover or a standby that a stack without "
+        "constraints accepts and does not complete. The result is UNKNOWN if another fault was active, or if your own "
+        "configuration may allow more time; a generated action is then not judged. A command that the cluster refuses "
+        "makes the run INVALID."
     ),
 )
 def stack_stops_on_request(history: History) -> CheckResult:
     """Check that the stack stops on request. A member on which a resource cannot stop must be fenced."""
-    tally = Tally("stack stops on request", manual_changes(history))
+    tally = Tally("stack stops on request")
     for record, given_up in ignored_commands(history):
         waited = Span(record.begin.t_ns, given_up.t_ns)
         reason = (
             f"{record.title}: requested at {history.at(waited.start_ns)}, the cluster had not done it "
             f"{waited.seconds:.1f} s later ({given_up.reason})"
         )
+        if doubt := _doubt(history, record, waited):
+            if not record.begin.is_generated:  # a schedule also asks for what its other faults make impossible
+                tally.add(Verdict.UNKNOWN, waited, f"{reason}, but {doubt}", record.begin)
+            continue
         # A healthy cluster needs at most half of the time for which the harness waits.
         tally.check_limit(
             history,
@@ -52,15 +57,18 @@ def stack_stops_on_request(history: History) -> CheckResult:
 
 
 def ignored_commands(history: History) -> Iterator[tuple[FaultRecord, FaultStage]]:
-    """Yield each command of an administrator that was not carried out, with the event in which the harness gave up.
-
-    If another fault was active or had just ended, or the user's own configuration may have longer timeouts, the cluster
-    is not to blame. The run is then INVALID, because the fault was never confirmed.
-    """
-    if history.topology.stack.runs_own_configuration:
-        return
+    """Yield each command that the cluster accepted and did not complete, and when the harness gave up."""
     for record in fault_records(history):
         if record.unconfirmed and record.unconfirmed.was_ignored:
-            causes = causes_of(history).during(Span(record.begin.t_ns, record.unconfirmed.t_ns))
-            if all(cause.record is record or cause.impact == Impact() for cause in causes):
-                yield record, record.unconfirmed
+            yield record, record.unconfirmed
+
+
+def _doubt(history: History, record: FaultRecord, waited: Span) -> str:
+    """Return why the cluster may not be to blame, or "". A step's shell command only sets up what is tested."""
+    if history.topology.stack.runs_own_configuration:
+        return "the cluster's own configuration may allow more time"
+    for cause in causes_of(history).during(waited):
+        is_other_fault = cause.record is not record and cause.record.begin.fault != COMMAND
+        if is_other_fault and cause.impact != Impact():
+            return f"{cause.title} may have hindered it"
+    return ""

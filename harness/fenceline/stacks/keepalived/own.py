@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from fenceline.applications.seeding import seed_daemon
+from fenceline.core.errors import CommandIgnored, Timeout
 from fenceline.guest.seed import SeedDisk
 from fenceline.model.topology import Service
 from fenceline.stacks.keepalived import config, status
@@ -79,10 +80,13 @@ class OwnKeepalived(KeepalivedStack):
     def move(self, service: str, target: str) -> None:
         """Stop keepalived on all directors except the target, as an administrator would."""
         self._systemctl(target, "start", "keepalived")
+        self._moved[service] = target
         for node in self.topology.cluster_nodes:
             if node != target and self._is_reachable(node):
-                self._systemctl(node, "stop", "keepalived")
-        self._moved[service] = target
+                try:
+                    self._systemctl(node, "stop", "keepalived")
+                except Timeout as error:
+                    raise CommandIgnored(f"keepalived on {node} does not stop: {error.message}") from error
 
     def clear_moves(self, service: str) -> None:
         """Start keepalived again."""

@@ -161,7 +161,8 @@ class KeepalivedStack(SessionStack):
         """Start a proxy with the same command as at boot."""
         for name, service in self.topology.services.items():
             if service.daemon and service.daemon.name == daemon:
-                pid = f"$(cat {config.RUN_DIRECTORY}/{daemon}-{name}.pid)"
+                # A proxy that has never started has no pid file, or an empty one.
+                pid = f"$(grep -s . {config.RUN_DIRECTORY}/{daemon}-{name}.pid || echo none)"
                 self._sessions[node].run(f"[ -d /proc/{pid} ] || {_proxy_command(name)}", within=60)
 
     def cleanup(self, node: str | None = None, service: str | None = None) -> None:

@@ -336,7 +336,7 @@ class PacemakerStack(SessionStack):
         query = shlex.join(
             ["crm_resource", "--resource", self._id(service), "--meta", "--get-parameter", "target-role"]
         )
-        return "Stopped" in self.command(["sh", "-c", f"{query} 2>/dev/null || true"])
+        return "stopped" in self.command(["sh", "-c", f"{query} 2>/dev/null || true"]).lower()
 
     def fail_count(self, resource: str, node: str) -> int:
         """Return the fail count of all operations of ``resource`` on ``node``. INFINITY is 1,000,000.

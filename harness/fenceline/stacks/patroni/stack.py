@@ -2,15 +2,24 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
 from typing import cast
 
-from fenceline.core.errors import ClusterError, CommandFailed, CommandIgnored
+from fenceline.core.errors import ClusterError, CommandIgnored, MachineError, Timeout
 from fenceline.guest.seed import SeedDisk
 from fenceline.stacks.patroni import config, status
 from fenceline.stacks.patroni.settings import LOG, PatroniSettings
 from fenceline.stacks.replicating import MemberStatus, ReplicatingStack
 
 _CURL_HTTP_ERROR = 22  # curl(1): the server answered with a status of 400 or above
+#: The request was sent, but no reply came: curl(1) timed out or lost its connection, or the session ended (-1).
+_NO_REPLY = (28, 52, 56, -1)
+_SWITCHOVER_TIMEOUT_S = 60.0
+#: Patroni gives these replies only after it has accepted a switchover (poll_failover_result in patroni/api.py). The
+#: first two have the status 503, like the refusal "failed to write failover key into DCS". The third has 200.
+_STILL_AT_WORK = "Switchover status unknown"
+_GAVE_UP = "Switchover failed"
+_CHOSE_ANOTHER = " instead of "
 #: These guests run no udev. Without a rule of the user's, Patroni cannot open the watchdog, as on a real machine.
 _APPLY_WATCHDOG_RULE = (
     "if grep -qsE '^[^#]*watchdog.*(postgres|666)' /etc/udev/rules.d/*.rules /usr/lib/udev/rules.d/*.rules; "
@@ -48,17 +57,25 @@ class PatroniStack(ReplicatingStack):
         self.command(config.api_command("/config", {"pause": on or None}, "PATCH"))
 
     def _status(self, node: str, within: float) -> MemberStatus:
-        is_synchronous = cast(PatroniSettings, self.topology.stack).synchronous_mode != "off"
-        return status.parse(node, self._sessions[node].run(status.COMMAND, within=within).out, is_synchronous)
+        settings = cast(PatroniSettings, self.topology.stack)
+        output = self._sessions[node].run(status.COMMAND, within=within).out
+        member = status.parse(node, output, settings.synchronous_mode != "off")
+        return replace(member, is_failsafe=settings.failsafe_mode and not member.quorate)
 
     def _switch_over(self, primary: str, target: str) -> None:
         synchronous = sorted(self.synchronous_replicas(primary))
         if synchronous and target not in synchronous:
             raise ClusterError(f"Patroni switches over only to a synchronous standby: choose {synchronous[0]}")
+        command = config.api_command("/switchover", {"leader": primary, "candidate": target})
         try:
-            self.command(config.api_command("/switchover", {"leader": primary, "candidate": target}), primary)
-        except CommandFailed as error:
-            if error.returncode != _CURL_HTTP_ERROR:
-                raise
-            reply = " ".join(error.detail.split())
-            raise CommandIgnored(f"Patroni refuses to switch over to {target}: {reply}") from error
+            result = self._sessions[primary].run(command, within=_SWITCHOVER_TIMEOUT_S, check=False)
+        except (MachineError, Timeout):
+            return  # the primary has just answered, so it was lost during the switchover, such as to its watchdog
+        reply = " ".join(result.out.split())
+        if _GAVE_UP in reply or _CHOSE_ANOTHER in reply:
+            raise CommandIgnored(f"Patroni accepted the switchover to {target}, and then replied: {reply}")
+        if _STILL_AT_WORK in reply or result.status in _NO_REPLY:
+            return
+        if result.status == _CURL_HTTP_ERROR:
+            raise ClusterError(f"Patroni refuses to switch over to {target}: {reply}")
+        result.checked(primary)

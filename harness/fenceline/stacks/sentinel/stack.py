@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import cast
 
-from fenceline.core.errors import ClusterError, CommandIgnored, UnreadableOutput
+from fenceline.core.errors import ClusterError, UnreadableOutput
 from fenceline.guest.seed import SeedDisk
 from fenceline.model.topology import Topology
 from fenceline.stacks.replicating import MemberStatus, ReplicatingStack, member_address
@@ -65,7 +65,7 @@ class SentinelStack(ReplicatingStack):
         if not reply:
             raise ClusterError(f"Sentinel on {primary} does not answer the request to switch over")
         if reply != "OK":
-            raise CommandIgnored(f"Sentinel refuses to switch over to {target}: {reply}")
+            raise ClusterError(f"Sentinel refuses to switch over to {target}: {reply}")
 
 
 def redis_conf(topology: Topology, node: str) -> str:
