@@ -120,7 +120,7 @@ def _step_text(step: Step) -> str:
     if step.docstring is not None:
         lines += ['"""', step.docstring, '"""']
     if step.datatable:
-        lines += [f"| {' | '.join(row)} |" for row in step.datatable.raw()]
+        lines += [f"| {' | '.join(map(str, row))} |" for row in step.datatable.raw()]
     return "\n".join(lines)
 
 
@@ -208,7 +208,7 @@ def drawn_faults(scenario: Scenario) -> Iterator[tuple[str, str]]:
 
 def run_pair(scenario: Scenario, folder: Path) -> list[Row]:
     """Run ``scenario`` with the first of its drawn faults that takes effect. It passes only with its violations."""
-    replaced = []
+    replaced: list[str] = []
     for name, step in drawn_faults(scenario):
         run = run_feature(feature_text(scenario, first_action=step), folder / name)
         has_effect = any(record.begin.fault == name and record.confirmed_ns for record in run.faults)
