@@ -138,10 +138,14 @@ def test_healing_by_a_cluster_command_waits_for_a_member(healthy, after, is_reco
     """If all members have just booted, the healing fails until one is online."""
 
     def boots() -> None:
-        healthy.stack.deaf, healthy.stack.broken = False, None
+        healthy.stack.standby, healthy.stack.broken = standby, None
+
+    def fail(node: str, on: bool) -> None:
+        raise ClusterError("no member reports")
 
     healthy.faults.inject(make_fault("standby", node=B))
-    healthy.stack.deaf, healthy.stack.broken = True, ClusterError("no member reports")
+    standby = healthy.stack.standby
+    healthy.stack.standby, healthy.stack.broken = fail, ClusterError("no member reports")
     healthy.clock.soon(after, boots)
     assert heal_and_recover(healthy) is is_recovered
     assert bool(healthy.faults.active) is not is_recovered
