@@ -28,6 +28,9 @@ from fenceline.faults.claims import OneShot, PowerOf, UnitOf, claims_of, ended_b
 from fenceline.faults.parameters import Node, parse_parameters, types_of
 from fenceline.faults.state import ActiveFault, FaultState
 from fenceline.faults.step_text import StepText
+from fenceline.judge.timeline.fault_records import fault_records
+from fenceline.judge.timeline.history import History
+from fenceline.judge.timeline.intervals import FOREVER
 from fenceline.model.event import (
     FaultBegin,
     FaultConfirmed,
@@ -455,7 +458,10 @@ class FaultControl:
         """
         topology = self._cluster.topology
         lasting = (active for active in self.active if not active.fault.impact(topology).is_transient)
-        return [active for active in lasting if isinstance(active.fault, OneShot) or self.state.held_by(active)]
+        faults = [active for active in lasting if isinstance(active.fault, OneShot) or self.state.held_by(active)]
+        records = fault_records(History(self._cluster.log.events(), topology)) if faults else ()
+        over = {record.begin.id for record in records if record.span.end_ns < FOREVER}
+        return [active for active in faults if str(active.id) not in over]
 
     def active_by_name(self, name: str) -> list[ActiveFault]:
         """Return the active faults with the given name."""
