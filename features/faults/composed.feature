@@ -13,7 +13,7 @@ Feature: Overlapping faults
     And 20 ms after fencing starts: the power of the standby is cut
     When the heartbeat network of the active node is cut
     And all scheduled steps have run within 30 seconds
-    And all faults are healed
+    And the standby is switched on
     Then "webservice" does not answer for 10 seconds
     And no service ran without quorum
     And the file system was never mounted on two nodes

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from dataclasses import replace
-from unittest.mock import Mock
+from unittest.mock import Mock, patch
 
 import pytest
 
@@ -13,9 +13,11 @@ from fenceline.core.errors import ClusterError, FailoverUnknown
 from fenceline.faults import make_fault
 from fenceline.machines.protocol import Power
 from fenceline.model.cluster_status import FailedAction
+from fenceline.model.event import FaultBegin, FaultInjected, Listen
 from fenceline.model.impact import Impact
 from fenceline.stacks.state import MemberState, ResourceState
 
+KEPT_DOWN = Impact(ineligible_for=frozenset({("web", "rs-02")}))
 HEALTHY = ResourceState("web-vip", "ocf:heartbeat:IPaddr2", "Started", ("rs-01",), True, False, True, "web")
 
 
@@ -260,3 +262,16 @@ def test_a_failed_first_simulation_leaves_a_doubt_until_every_service_can_move(c
         cluster.stack.failover_obstacles = Mock(side_effect=[answer])
         assert cluster.problems() == problems
         assert cluster.log.events()[-1].failover_doubt == (doubt or "")
+
+
+def test_a_killed_application_that_runs_again(cluster):
+    active = Mock(id=1, fault=make_fault("service-kill", node="rs-02", service="web"))
+    cluster.faults.active.append(active)
+    begin = FaultBegin(id="1", fault="service-kill", targets=["rs-02"], once=True, impact=KEPT_DOWN)
+    for event in (Listen(node="rs-02", port=80, present=True), begin, FaultInjected(id="1")):
+        cluster.log.add(event)
+    cluster.log.add(Listen(node="rs-02", port=80, present=False))
+    with patch.object(type(active.fault), "impact", return_value=KEPT_DOWN):
+        assert cluster.faults.blocking_recovery == [active]
+        cluster.log.add(Listen(node="rs-02", port=80, present=True))
+        assert cluster.faults.blocking_recovery == []

@@ -199,7 +199,6 @@ def test_the_survivor_of_a_split_need_not_be_fenced():
     assert settled_s(log, 5.5) == 7 + QUIET_S
 
 
-@pytest.mark.xfail(strict=True, reason="the reaction to any fault ends the wait for the reaction to all earlier ones")
 def test_the_fencing_of_another_node_is_no_reaction_to_a_fault_that_only_a_monitor_finds():
     log = add_fault(serving(40, topology(3)), 5, "agent-fails", A, ineligible_for=[["web", A]])
     add_fault(log, 6, "cut-off", B, id=2, lost=[B]).off(8, B)
@@ -477,3 +476,17 @@ def test_a_step_does_not_await_a_resync_after_which_nothing_can_move_back():
     log = add_resync(serving(), B)
     assert under_way(log, 55) == {"the resync of r0 to rs-02"}
     assert under_way(log, 55, Until.NEXT_STEP) == set()
+
+
+@pytest.mark.parametrize(
+    ("afterwards", "is_awaited"),
+    [
+        (lambda log: log.add(6, "log", B, "transition.end", id="2"), True),
+        (lambda log: log.add(6, "log", B, "transition.end", id="3"), False),
+        (lambda log: log.quorum(6, A, False).quorum(7, A, True, A, B), False),
+    ],
+    ids=["another transition ends", "its transition ends", "its cluster software restarts"],
+)
+def test_an_operation_without_a_logged_end_is_over_with_its_transition(afterwards, is_awaited):
+    log = serving(30).add(5, "log", A, "operation.begin", action="start", resource="ping", on=A, transition="3")
+    assert (f"the start of ping on {A}" in under_way(afterwards(log), 20)) is is_awaited

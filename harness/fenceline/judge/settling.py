@@ -12,7 +12,7 @@ from enum import Enum, auto
 from itertools import pairwise
 
 from fenceline.core.clock import SECOND
-from fenceline.impacts.survivability import unfenceable_nodes
+from fenceline.impacts.survivability import legitimate_victims, unfenceable_nodes
 from fenceline.judge.check_results import TimeLimit
 from fenceline.judge.exemptions.downtime import budget_s, counted_downtime
 from fenceline.judge.invariants.arp_announcements import pending_announcements
@@ -22,7 +22,7 @@ from fenceline.judge.invariants.single_leader import pending_step_downs
 from fenceline.judge.side_clients import endpoint_incidents, routed_incidents
 from fenceline.judge.timeline.causes import FIRST_ACTION_S
 from fenceline.judge.timeline.downtime import UNSTEADY_SHARE
-from fenceline.judge.timeline.fault_records import COMMAND, fault_records
+from fenceline.judge.timeline.fault_records import COMMAND, FaultRecord, fault_records
 from fenceline.judge.timeline.fencings import fencing_events, fencing_within_s
 from fenceline.judge.timeline.history import History, first_ns
 from fenceline.judge.timeline.host_load import host_delay_s
@@ -33,7 +33,7 @@ from fenceline.judge.timeline.node_states import ON, POWER
 from fenceline.judge.timeline.obstacles import unsurvivable_times
 from fenceline.judge.timeline.operations import logged_operations
 from fenceline.judge.timeline.outages import ownership_outages, service_outages
-from fenceline.judge.timeline.ownership import owner_at
+from fenceline.judge.timeline.ownership import last_holder, owner_at, resource_intervals
 from fenceline.judge.timeline.resources import all_resource_keys
 from fenceline.judge.timeline.views import back_ns, current_views, stack_started_ns
 from fenceline.model.event import (
@@ -44,6 +44,7 @@ from fenceline.model.event import (
     EpisodeBegin,
     HostWait,
     Recovery,
+    StopBegin,
     Unclean,
     View,
 )
@@ -180,8 +181,6 @@ def _changes(history: History) -> Iterator[tuple[int, str]]:
 def _faults(history: History) -> Iterator[Wait]:
     """Yield the timed faults that still run, and the lasting ones to which the cluster has not reacted."""
     topology, stack = history.topology, history.topology.stack
-    reactions_ns = [held.span.start_ns for held in history.held_any(all_resource_keys(topology))]
-    reactions_ns += [event.t_ns for event in (*fencing_events(history), *history.events_of("fenced", "stop.begin"))]
     for record in fault_records(history):
         since_ns, impact = record.injected_ns, record.begin.impact
         if since_ns is None or record.unconfirmed:
@@ -195,11 +194,24 @@ def _faults(history: History) -> Iterator[Wait]:
             timeouts_s += [stack.monitor_s(topology, name) for name in topology.services]
             timeouts_s += [stack.remote_timeout_s] if impact.unreachable_remotes else []
         due_ns = since_ns + to_ns(max(timeouts_s) + impact.io_timeout_s + FIRST_ACTION_S)
-        reacted_ns = min((ns for ns in reactions_ns if ns > record.span.start_ns), default=FOREVER)
-        due_ns = min(due_ns, max(reacted_ns, since_ns) + _VISIBLE_NS)
+        due_ns = min(due_ns, max(_reacted_ns(history, record), since_ns) + _VISIBLE_NS)
         if record.span.end_ns == FOREVER and acts_by_chance(impact):
             due_ns = max(due_ns, since_ns + to_ns(_CHANCE_S + stack.detection_s))
         yield Wait(f"a reaction to {record.title}", since_ns, due_ns)
+
+
+def _reacted_ns(history: History, record: FaultRecord) -> int:
+    """Return when the cluster first fenced a node that the fault concerns, or stopped or replaced a service on it."""
+    topology, since = history.topology, Span(record.span.start_ns + 1)
+    nodes = set(record.begin.targets).intersection(topology.service_nodes) or set(topology.service_nodes)
+    nodes |= legitimate_victims(topology, record.impact)
+    reactions = [(event.t_ns, event.node) for event in fencing_events(history)]
+    reactions += [(stop.t_ns, stop.node) for stop in history.of(StopBegin)]
+    reactions += [(claim.t_ns, claim.target) for claim in history.of(ConsideredFenced)]
+    for name in topology.services:
+        holder = last_holder(history, name, record.span.start_ns)
+        reactions += [(held.span.start_ns, holder) for held in resource_intervals(history, name)]
+    return min((ns for ns, node in reactions if ns in since and node in nodes), default=FOREVER)
 
 
 def _fencings(history: History) -> Iterator[Wait]:
@@ -215,7 +227,13 @@ def _fencings(history: History) -> Iterator[Wait]:
 
 def _operations(history: History) -> Iterator[Wait]:
     for begin, end in logged_operations(history):
-        if end is None and history.ran_throughout(str(begin.node), Span(begin.t_ns, history.log_end_ns)):
+        node, since = str(begin.node), Span(begin.t_ns, history.log_end_ns)
+        if end or not history.ran_throughout(node, since) or stack_started_ns(history, node, since.end_ns) > begin.t_ns:
+            continue
+        # Not every end is logged, but a transition ends only after its operations.
+        view = history.last(View, node, since.end_ns)
+        ends = (each for each in history.decisions if each.kind == "transition.end" and each.t_ns > begin.t_ns)
+        if not any(view and each.node in view.members and each.id == begin.transition for each in ends):
             yield Wait(f"the {begin.action} of {begin.resource} on {begin.on}", begin.t_ns, begin.t_ns + _LONGEST_NS)
 
 

@@ -11,6 +11,7 @@ from fenceline.judge.timeline.intervals import FOREVER, Span, to_ns
 from fenceline.judge.timeline.obstacles import unsurvivable_times
 from fenceline.judge.timeline.ownership import last_holder
 from fenceline.judge.timeline.requests import LONG_GAP_NS
+from fenceline.judge.timeline.views import back_ns
 from fenceline.model.event import Declaration, Expectation, Healing, Recovery
 from fenceline.model.verdict import ExemptionUse, Outage
 
@@ -94,7 +95,13 @@ def _healed_ns(history: History, service: str, down: Span, slack_ns: int) -> int
     # A fault that is left over does not prolong the outage if it is survivable and spares the service.
     ends_ns = [record.span.end_ns for record in faults if _hits(history, record, service, down)]
     ends_ns += [span.end_ns for span in unsurvivable_times(history, service) if span.overlaps(down)]
-    return min(all_over_ns, max(ends_ns, default=FOREVER))
+    over_ns = min(all_over_ns, max(ends_ns, default=FOREVER))
+    healing_ns = first_ns(history.of(Healing))
+    if over_ns < healing_ns:
+        return over_ns
+    # The final healing also switches on the machines that a fencing has left off.
+    switched_on = (node for recovery in history.of(Recovery) for node in recovery.switched_on)
+    return max([over_ns, *(back_ns(history, node, healing_ns) for node in switched_on)])
 
 
 def _repaired_by_hand_ns(history: History, down: Span) -> int:
