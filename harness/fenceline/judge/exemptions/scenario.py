@@ -49,7 +49,11 @@ def expected_downtime(history: History, outage: Outage) -> list[ExemptionUse]:
     # An outage starts at the last good reply, which precedes its fault.
     slack_ns = max(LONG_GAP_NS, to_ns(outage.plus_minus))
     claims = [(declaration.why, -FOREVER) for declaration in _declarations(history, name)[-1:]]
-    for step in history.of(Expectation):
+    # A scenario that is about a missed budget describes that defect with its steps.
+    is_defect = any(
+        declaration.invariant == "failover budget" and declaration.always for declaration in history.of(Declaration)
+    )
+    for step in () if is_defect else history.of(Expectation):
         if _says_down(step, name) and span.overlaps(Span(step.since_ns, step.t_ns)):
             claims.append((step.text, step.t_ns))
     uses = []
@@ -107,10 +111,10 @@ def _healed_ns(history: History, service: str, down: Span, slack_ns: int) -> int
 def _repaired_by_hand_ns(history: History, down: Span) -> int:
     """Return the end of the last command before the service returned, or else the start of the final healing."""
     healing_ns = first_ns(history.of(Healing))
-    if down.end_ns >= min(healing_ns, history.end_ns):
+    repairs = [record for record in faults_during(history, down.widened(-LONG_GAP_NS)) if record.begin.fault == COMMAND]
+    if not repairs or down.end_ns >= min(healing_ns, history.end_ns):
         return healing_ns
-    repairs = (record for record in faults_during(history, down) if record.begin.fault == COMMAND)
-    return max((record.span.end_ns for record in repairs), default=-FOREVER)
+    return max(record.span.end_ns for record in repairs)
 
 
 def _hits(history: History, record: FaultRecord, service: str, down: Span) -> bool:
