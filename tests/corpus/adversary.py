@@ -1,7 +1,8 @@
 """Attacks on the judge with the corpus's real logs.
 
 - Reference: no failover time is below that of an independent calculation, and no PASS exceeds its budget unexempted.
-- Each exemption is needed: without it, some log gets a violation.
+- Each exemption is needed: without it, some log does not pass, as it is or as a generated schedule.
+- Added faults: a survivable fault of the catalogue that changed nothing in the log does not excuse an overrun.
 - Mutation: harm that is planted in a passing log must give FAIL, unless a named exemption covers it.
 - Expectations: a shorter deadline, an earlier action or a planted fencing fails one that was met.
 - Metamorphic: a change that alters nothing of importance must not change the verdict. Worse timeouts, and brief
@@ -35,8 +36,10 @@ from fenceline.judge.timeline.resources import all_resource_keys
 from fenceline.model.event import Event, PoweredOff, View
 from fenceline.model.impact import Impact
 from fenceline.model.topology import Topology
-from fenceline.model.verdict import Judgement, Verdict
+from fenceline.model.verdict import CheckResult, Judgement, Verdict
 from tests.corpus import reference_downtime, runs
+from tests.judge.added_faults import catalogue, is_survivable_addition
+from tests.judge.logs import as_generated
 from tests.judge.seeded_defects import DEFECTS, LogSpan, stretched, thinned
 from tests.judge.seeded_defects.__main__ import judge_defect
 from tests.judge.seeded_defects.log_span import shifted
@@ -48,6 +51,8 @@ _LIVENESS = "failover budget"
 #: The seconds of steady state that are inserted after the cluster is ready, and at the end.
 _ROOM_S = 70.0
 _ROUNDING_S = 0.001
+#: The number of faults that are drawn for each log that exceeds its budget.
+_ADDED_FAULTS = 12
 
 Log = tuple[list[Event], Topology]
 
@@ -99,7 +104,15 @@ def attack(archive: Path) -> Results:
     events = [event for event in events if not (event.kind == "expect" and "invariant" in event.data)]
     results, judgement = Results(), judge(events, topology)
     results.defects += (f"{archive.name}: {text}" for text in flattering_figures(events, topology, judgement))
-    results.needed.update(set(_needed_exemptions(events, topology, judgement)))
+    needed = set(_needed_exemptions(events, topology, judgement.results))
+    if not _is_generated(events):
+        generated = as_generated(events)
+        needed.update(_needed_exemptions(generated, topology, [check(_LIVENESS, History(generated, topology))]))
+    results.needed.update(needed)
+    for fault, verdict in _added_faults(thinned(events), topology, Random(archive.name)):
+        results.relations["added fault"] += 1
+        if verdict is Verdict.PASS:
+            results.defects.append(f"{archive.name}: PASS with the added fault {fault}")
     for harm, verdict in _unmet_expectations(History(events, topology)):
         results.mutations[harm, verdict] += 1
         if verdict is Verdict.PASS:
@@ -148,13 +161,33 @@ def flattering_figures(events: list[Event], topology: Topology, judgement: Judge
                 yield f"PASS, though {service} was down for {required_s:.3f} s outside all exemptions"
 
 
-def _needed_exemptions(events: list[Event], topology: Topology, judgement: Judgement) -> Iterator[str]:
-    passed = [result for result in judgement.results if result.verdict is Verdict.PASS]
+def _needed_exemptions(events: list[Event], topology: Topology, results: Iterable[CheckResult]) -> Iterator[str]:
+    passed = [result for result in results if result.verdict is Verdict.PASS]
     for name in {use.name for result in passed for use in result.exemptions}:
         history = History(events, topology, disabled_exemptions={name})
         users = (result.check for result in passed if any(use.name == name for use in result.exemptions))
-        if any(check(user, history).verdict is Verdict.FAIL for user in users):
+        if not all(check(user, history).found_nothing for user in users):
             yield name
+
+
+def _is_generated(events: list[Event]) -> bool:
+    return any(event.kind == "chaos" for event in events)
+
+
+def _added_faults(events: list[Event], topology: Topology, random: Random) -> Iterator[tuple[str, Verdict]]:
+    """Yield the budget's verdict for each of some faults that are added to an overrun, in a generated schedule."""
+    events = events if _is_generated(events) else as_generated(events)
+    history = History(events, topology)
+    result = check(_LIVENESS, history)
+    overruns = [problem for problem in result.problems if problem.kind.startswith(("over-budget", "never-returned"))]
+    if result.verdict is not Verdict.FAIL or not overruns:
+        return
+    service, start_ns = str(overruns[0].service), overruns[0].start_ns
+    faults = [fault for fault in catalogue(topology, service) if is_survivable_addition(history, service, fault)]
+    for fault in random.sample(faults, min(_ADDED_FAULTS, len(faults))):
+        begin_ns = random.choice((history.first_fault_ns, start_ns + SECOND))
+        added = fault.events(begin_ns, random.choice((None, begin_ns + 20 * SECOND)), is_generated=True)
+        yield str(fault), check(_LIVENESS, History([*events, *added], topology)).verdict
 
 
 def _with_room(events: list[Event], topology: Topology) -> list[Event]:
@@ -227,6 +260,8 @@ def _excuses(events: list[Event], topology: Topology, judgement: Judgement) -> I
     if outage is None:
         return
     name, start_ns = outage.service, outage.start_ns
+    # Only a generated schedule has excuses.
+    events = events if _is_generated(events) else as_generated(events)
     # Without a budget, every second that is excused would improve some verdict.
     service = topology.services[name].model_copy(update={"failover_budget": 0.0})
     strict = topology.model_copy(update={"services": topology.services | {name: service}})
@@ -348,6 +383,7 @@ def earlier_reboot(events: list[Event], topology: Topology) -> Log | None:
 
 def _fault(t_ns: int, targets: tuple[str, ...], impact: Impact, **ending: object) -> list[Event]:
     begin = {"id": "added", "fault": "added", "targets": list(targets), "impact": impact.as_dict(), **ending}
+    begin["is_generated"] = True  # a written fault would end the excuses of a generated schedule
     stages = (Event(t_ns, "fault", None, kind, {"id": "added"}) for kind in ("fault.injected", "fault.confirmed"))
     return [Event(t_ns, "fault", None, "fault.begin", begin), *stages]
 

@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
+from dataclasses import replace
 from typing import Any
 
 from fenceline.judge import History, check
@@ -80,6 +81,16 @@ def pass_if_not_applicable(result: CheckResult) -> Verdict:
 def ns(seconds: float) -> int:
     """Convert ``seconds`` since the start of the log to a timestamp."""
     return BASE_NS + round(seconds * 1e9)
+
+
+def as_generated(events: Sequence[Event]) -> list[Event]:
+    """Return ``events`` as the log of a generated schedule, which starts with the first fault."""
+    begins_ns = [event.t_ns for event in events if event.kind == "fault.begin"]
+    changed = [Event(min(begins_ns, default=events[0].t_ns), "scenario", None, "chaos", {"seed": 1})]
+    for event in events:
+        is_begin = event.kind == "fault.begin"
+        changed.append(replace(event, data=event.data | {"is_generated": True}) if is_begin else event)
+    return changed
 
 
 class Log:
@@ -271,6 +282,22 @@ class Log:
     def expect_break(self, name: str) -> Log:
         return self.add(0.3, "scenario", None, "expect", invariant=name)
 
+    def expect_outage(self, service: str = "web") -> Log:
+        return self.add(0.2, "scenario", None, "expect", outage=service, why="no design avoids it")
+
+    def unclean(self, t: float, target: str, node: str = B) -> Log:
+        """Let the cluster decide to fence ``target``."""
+        return self.add(t, "guest", node, "unclean", target=target)
+
+    def status(self, t: float, maintenance: bool = False, standby: Sequence[str] = (), managed: bool = True) -> Log:
+        """Add the status that the cluster reports. ``managed`` is about the application of web."""
+        members = [
+            {"name": node, "online": True, "standby": node in standby, "unclean": False, "maintenance": False}
+            for node in self.topology.cluster_nodes
+        ]
+        resources = [{"name": "web-daemon", "managed": managed}]
+        return self.add(t, "stack", B, "state", members=members, resources=resources, maintenance=maintenance)
+
     def baseline(self, owner: str = A) -> Log:
         """Add a cluster that is up at 0 s, with the service on ``owner``."""
         self.add(0, "scenario", None, "scenario.begin", version=1, name="a test", origin="x", tags=[], seed=1)
@@ -281,6 +308,16 @@ class Log:
             self.mount(0.01, node, node == owner).vip(0.01, node, node == owner).listen(0.01, node, node == owner)
             self.quorum(0.01, node, True, *members)
         return self.arp(0.1, owner)
+
+    def generated(self) -> Log:
+        """Return a copy in which a generated schedule has injected the faults."""
+        log = Log(self.topology)
+        log.events = as_generated(self.events)
+        return log
+
+    def verdicts(self, name: str = "failover budget") -> tuple[Verdict, Verdict]:
+        """Return the verdicts of the invariant ``name`` for a written scenario and for a generated schedule."""
+        return self.check(name).verdict, self.generated().check(name).verdict
 
     def check(self, name: str) -> CheckResult:
         """Return the result of the invariant ``name``."""

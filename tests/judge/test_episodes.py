@@ -8,12 +8,18 @@ import pytest
 
 from fenceline.model.load import load_topology
 from tests.judge.episode_builder import Episode
-from tests.judge.logs import A, B, C, topology
+from tests.judge.logs import A, B, C, as_generated, topology
 
 D = "rs-04"
 N1, N2, N3, REMOTE, L1, L2 = "node1", "node2", "node3", "remote1", "lb1", "lb2"
 TWO_OWNERS = {"single VIP owner", "fence before takeover"}
 TWO_OF_ALL = TWO_OWNERS | {"single mount", "one instance"}
+#: The cases in which an observed obstacle explains an overrun. That excuses it only in a generated schedule.
+OVER_BUDGET = {
+    "two of three lose their power one after the other",
+    "two sites, and it is stopped and started again",
+    "a fencing device is slow",
+}
 
 
 def make_episode(nodes: int = 3, **quorum: str) -> Episode:
@@ -276,7 +282,9 @@ def test_episode_violates_only_the_expected_invariants(
     case: str, build: Callable[[], Episode], recovered_at: float, violated: set[str]
 ):
     log = build().finish(recovered_at, recovered_at + 60 if violated == {"failback"} else None)
-    assert log.failed_checks() == violated
+    assert log.failed_checks() == violated | ({"failover budget"} if case in OVER_BUDGET else set())
+    log.events = as_generated(log.events)
+    assert log.failed_checks() - {"evidence"} == violated
 
 
 @pytest.mark.parametrize(

@@ -27,19 +27,20 @@ def down_until(log: Log, seconds: float, node: str = A) -> Log:
     return log.good(seconds, seconds + 5, node).end(seconds + 5)
 
 
-def two_of_three_off(quorate_again_s: float) -> Log:
-    """rs-01 has no quorum from 7 s on, and regains it although the other two stay off."""
-    log = Log(topology(3)).baseline().ready()
-    log.fault(5, "power-off-several", B, C, impact=Impact(lost=frozenset({B, C}))).off(5, B, "power_off")
-    log.listen(5.1, A, False).listen(200, A)
-    return down_until(log.off(5, C, "power_off").quorum(7, A, False, A).quorum(quorate_again_s, A, True, A), 200)
+def without_quorum(until_s: float) -> Log:
+    """In a generated schedule, a wrong number of expected votes costs all members their quorum from 7 s on."""
+    log = Log(topology(3)).baseline().ready().fault(5, "expected-votes", healed=195, impact=Impact(votes=9))
+    for node in (A, B, C):
+        log.quorum(7, node, False, A, B, C)
+    return down_until(log.partitioned(until_s, (A, B, C)).listen(7.1, A, False).listen(200, A), 200).generated()
 
 
 def test_no_quorum_covers_only_the_time_without_quorum():
-    result = two_of_three_off(195).check(LIVENESS)
-    (use,) = (use for use in result.exemptions if use.name == "no quorum")
-    assert (result.verdict, use.service, use.start_ns, use.end_ns) == (Verdict.PASS, "web", ns(7), ns(195))
-    assert two_of_three_off(20).check(LIVENESS).verdict is Verdict.FAIL
+    result = without_quorum(195).check(LIVENESS)
+    (use,) = result.exemptions
+    assert (result.verdict, use.name, use.service) == (Verdict.PASS, "no quorum", "web")
+    assert (use.start_ns, use.end_ns) == (ns(7), ns(195))
+    assert without_quorum(20).check(LIVENESS).verdict is Verdict.UNKNOWN
 
 
 @pytest.mark.parametrize(
@@ -49,8 +50,8 @@ def test_no_quorum_covers_only_the_time_without_quorum():
     ("case", "healed", "fails_again", "verdict"),
     [
         ("the service ran although the fault lasted", None, False, Verdict.FAIL),
-        ("it ran once the fault was healed", 42, False, Verdict.PASS),
-        ("it did not keep running", None, True, Verdict.PASS),
+        ("it ran once the fault was healed", 42, False, Verdict.UNKNOWN),
+        ("it did not keep running", None, True, Verdict.UNKNOWN),
     ],
 )
 def test_an_obstacle_in_spite_of_which_the_service_runs_is_no_exemption(impact, case, healed, fails_again, verdict):
@@ -58,17 +59,16 @@ def test_an_obstacle_in_spite_of_which_the_service_runs_is_no_exemption(impact, 
     log.fault(5, "power-off", A, id=2, impact=Impact(lost=frozenset({A}))).off(5, A, "power_off").quorum(7, B, True, B)
     log.mount(44, B).vip(44.5, B).listen(45, B).good(0, 5, A).bad(5, 45, took=0.001, interval_s=0.1).good(45, 50, B)
     log = log.bad(50, 55, took=0.001) if fails_again else log.good(50, 55, B)
-    result = log.end(55).check(LIVENESS)
-    assert result.verdict is verdict, result.reason
+    assert log.good(55, 60, B).end(60).verdicts() == (Verdict.FAIL, verdict)
 
 
 def test_an_exemption_can_be_switched_off():
-    log = two_of_three_off(195)
-    assert check(LIVENESS, History(log.events, log.topology, {"no quorum"})).verdict is Verdict.FAIL
+    log = without_quorum(195)
+    assert check(LIVENESS, History(log.events, log.topology, {"no quorum"})).verdict is Verdict.UNKNOWN
 
 
 def test_the_verdict_and_the_reports_list_the_exemption_with_its_seconds():
-    log = two_of_three_off(195)
+    log = without_quorum(195)
     judgement = judge(log.events, log.topology)
     listed = json.loads(judgement_to_json(judgement))["exemptions"][0]
     assert (listed["name"], listed["check"], listed["service"], listed["seconds"]) == (
@@ -77,20 +77,19 @@ def test_the_verdict_and_the_reports_list_the_exemption_with_its_seconds():
         "web",
         188,
     )
-    assert f'"{LIVENESS}" was not required of web for 188.00 s. A service may be down' in exemptions_text(judgement)
+    assert f'"{LIVENESS}" was not required of web for 188.00 s. A service may stop' in exemptions_text(judgement)
     assert "<td>no quorum</td>" in results_html(judgement)
 
 
-@pytest.mark.parametrize(("confirmed", "verdict"), [(True, Verdict.PASS), (False, Verdict.UNKNOWN)])
-def test_only_a_confirmed_fault_exempts(confirmed, verdict):
-    """If the fault may have taken effect unseen, the evidence does not decide."""
+@pytest.mark.parametrize("confirmed", [True, False])
+def test_a_declaration_alone_exempts_nothing(confirmed):
     log = Log().baseline().ready().fault(5, "lun-gone", confirmed=confirmed, impact=Impact(stopped=frozenset({"web"})))
-    assert down_until(log, 60).check(LIVENESS).verdict is verdict
+    assert down_until(log, 60).verdicts() == (Verdict.FAIL, Verdict.UNKNOWN)
 
 
 def test_a_pass_beyond_the_budget_says_so_first():
-    judgement = Judgement(Verdict.PASS, (two_of_three_off(195).check(LIVENESS),))
-    caveat = "web was down for 195.020 s, over its budget of 10 s, but 188.000 s are exempt"
+    judgement = Judgement(Verdict.PASS, (without_quorum(195).check(LIVENESS),))
+    caveat = "web was down for 195.020 s, of which 188.000 s were not judged (no running member had quorum)"
     assert judgement.reason.startswith(caveat) and lead_text(judgement).startswith(caveat)
 
 
@@ -118,14 +117,13 @@ def takeover(impact: Impact, start_s: float) -> Log:
     ],
 )
 def test_a_slowdown_exempts_only_what_it_was_seen_to_cost(case, impact, start_s, verdict):
-    result = takeover(impact, start_s).check(LIVENESS)
-    assert result.verdict is verdict, result.reason
+    assert takeover(impact, start_s).verdicts() == (Verdict.FAIL, verdict)
 
 
 def test_a_slow_link_does_not_exempt_a_hung_application():
     log = Log().baseline().ready().fault(4, "rate-limit", A, impact=services_slowed(["web"], 60, A))
     log.fault(5, "service-hang", A, id=2, impact=Impact(disturbed=frozenset({"web"})))
-    assert down_until(log, 40).check(LIVENESS).verdict is Verdict.FAIL
+    assert down_until(log, 40).verdicts() == (Verdict.FAIL, Verdict.FAIL)
 
 
 @pytest.mark.parametrize(
@@ -136,7 +134,7 @@ def test_a_dead_fence_device_exempts_nothing_before_it_is_needed(decided_s, dela
     log = Log(topology().model_copy(update={"fencing": fencing})).baseline().ready()
     log.fault(4, "fence-device-dead", A, healed=38).fault(5, "hang", A, id=2).power(5, A, "paused")
     log.quorum(decided_s, B, True, B).add(decided_s, "guest", B, "unclean", target=A).bmc(39.1, A).off(39.2, A)
-    assert down_until(log, 41, B).check(LIVENESS).verdict is verdict
+    assert down_until(log, 41, B).verdicts() == (Verdict.FAIL, verdict)
 
 
 def test_a_flickering_quorum_does_not_renew_the_budget():
@@ -144,7 +142,7 @@ def test_a_flickering_quorum_does_not_renew_the_budget():
     for second in range(10, 300, 10):
         log.quorum(second, A, False, A).quorum(second, B, False, B).quorum(second, C, False, C)
         log.partitioned(second + 0.1, (A, B, C))
-    assert down_until(log, 300).check(LIVENESS).verdict is Verdict.FAIL
+    assert down_until(log, 300).verdicts() == (Verdict.FAIL, Verdict.UNKNOWN)
 
 
 @pytest.mark.parametrize(

@@ -9,7 +9,6 @@ from fenceline.impacts.survivability import unfenceable_nodes
 from fenceline.judge import History
 from fenceline.judge.timeline.causes import Causes, reaction_time_s
 from fenceline.judge.timeline.history import History
-from fenceline.judge.timeline.impairment import impact_at
 from fenceline.model.fencing import Fencing, Sbd
 from fenceline.model.impact import Impact
 from fenceline.model.load import load_topology
@@ -694,11 +693,3 @@ def test_a_node_that_left_cleanly_may_be_fenced_only_by_a_peer_that_never_saw_it
         log.quorum(13, B, False)
     result = end_and_check(log.quorum(14, B, True, B).bmc(18, A), CAUSE)
     assert result.verdict is verdict, result.reason
-
-
-@pytest.mark.parametrize(("lost", "ineligible"), [(["p1", "p2"], {B}), (["p1"], set())])
-def test_a_member_that_restarts_is_ineligible_only_while_sbd_lacks_its_disks(lost, ineligible):
-    three = topology().model_copy(update={"fencing": Fencing(method="sbd", sbd=Sbd(luns=("p1", "p2", "p3")))})
-    log = Log(three).baseline().ready(1).fault(10, "disk-errors", impact=sbd_disks_lost(three, lost), healed=30)
-    history = History(log.quorum(15, B, False).quorum(20, B, True, A, B).end(40).events, three)
-    assert [impact_at(history, ns(t)).ineligible for t in (12, 25, 35)] == [set(), ineligible, set()]

@@ -16,7 +16,7 @@ from fenceline.model.load import parse_topology
 from fenceline.model.verdict import Verdict
 from tests.judge.logs import A, B, C, Log, ns, topology
 
-PASS, FAIL = Verdict.PASS, Verdict.FAIL
+PASS, FAIL, UNKNOWN = Verdict.PASS, Verdict.FAIL, Verdict.UNKNOWN
 NAME = "lost member is fenced"
 LOST = Impact(lost=frozenset({C}))
 
@@ -43,7 +43,15 @@ def test_a_lost_standby_that_is_not_fenced_fails():
 )
 def test_only_maintenance_of_the_whole_cluster_postpones_a_fencing(impact, verdict):
     """In real runs, Pacemaker fenced a lost node at once although that node was in maintenance."""
-    assert without_standby().fault(2, "maintenance", id=2, impact=impact).end(100).check(NAME).verdict is verdict
+    assert (
+        without_standby()
+        .fault(2, "maintenance", id=2, impact=impact)
+        .status(3, managed=False)
+        .end(100)
+        .check(NAME)
+        .verdict
+        is verdict
+    )
 
 
 @pytest.mark.parametrize(
@@ -111,21 +119,29 @@ def test_what_counts_as_fenced(case, build, verdict):
         (Impact(unable_to_fence=frozenset({A})), FAIL),
         (Impact(unfenceable=frozenset({B})), FAIL),
         (Impact(unmanaged=frozenset({"web"})), PASS),
-        (Impact(left=frozenset({C})), PASS),
+        (Impact(victims=frozenset({A, B})), UNKNOWN),
+        (Impact(victims=frozenset({A})), FAIL),
         (Impact(slower_s=50), Verdict.UNKNOWN),
         (Impact(slower_s=5), FAIL),
     ],
 )
 def test_other_active_faults_may_prevent_the_fencing(impact, verdict):
     log = without_standby().fault(5.5, "something-else", id=2, impact=impact).end(100)
-    assert log.check(NAME).verdict is verdict
+    assert log.check(NAME).verdict is (UNKNOWN if verdict is PASS else verdict)
+    assert log.unclean(6.5, C).status(7, maintenance=bool(impact.unmanaged)).check(NAME).verdict is verdict
+
+
+def test_a_node_that_was_asked_to_leave_must_be_seen_to_stop():
+    log = without_standby().fault(5.5, "software-stop", id=2, impact=Impact(left=frozenset({C}))).end(100)
+    assert log.check(NAME).verdict is FAIL
+    assert log.quorum(5.8, C, False).check(NAME).verdict is PASS
 
 
 def test_the_time_in_which_fencing_is_impossible_does_not_count():
     log = without_standby().fault(3, "property-set", id=2, healed=20, impact=Impact(unmanaged=frozenset({"web"})))
     assert log.end(100).check(NAME).verdict is FAIL
     log = without_standby().fault(3, "property-set", id=2, healed=20, impact=Impact(unmanaged=frozenset({"web"})))
-    assert log.bmc(80, C).off(80.1, C).end(200).check(NAME).verdict is PASS
+    assert log.status(4, maintenance=True).status(20).bmc(80, C).off(80.1, C).end(200).check(NAME).verdict is PASS
 
 
 @pytest.mark.parametrize(("repaired_at", "refusals", "verdict"), [(20, 0, FAIL), (20, 10, PASS), (90, 0, PASS)])
@@ -136,7 +152,7 @@ def test_a_repaired_device_is_retried_unless_the_cluster_has_given_up(repaired_a
     )
     for t in range(refusals):
         log.bmc(7 + t, C, ok=False)
-    assert log.end(300).check(NAME).verdict is verdict
+    assert log.unclean(6.5, C).end(300).check(NAME).verdict is verdict
 
 
 @pytest.mark.parametrize(
@@ -150,7 +166,7 @@ def test_attempts_that_never_reach_the_device_count_while_the_fault_lasts(repair
     for t in range(attempts):
         for survivor in (A, B):
             log.add(7 + t, "log", survivor, "fencing.end", target=C, action="reboot", result=result)
-    assert log.end(300).check(NAME).verdict is verdict
+    assert log.unclean(6.5, C).end(300).check(NAME).verdict is verdict
 
 
 @pytest.mark.parametrize(("failures_after_repair", "verdict"), [(1, PASS), (2, FAIL)])
@@ -158,7 +174,7 @@ def test_a_cluster_that_still_tries_after_the_repair_has_not_given_up(failures_a
     log = without_standby().fault(3, "fence-device-dead", id=2, healed=90, impact=Impact(unfenceable=frozenset({C})))
     for t in range(failures_after_repair):
         log.bmc(95 + 10 * t, C, ok=False)
-    assert log.end(300).check(NAME).verdict is verdict
+    assert log.unclean(6.5, C).end(300).check(NAME).verdict is verdict
 
 
 @pytest.mark.parametrize(("attempts", "verdict"), [("3", PASS), ("0", FAIL), ("20", FAIL), ("INFINITY", FAIL)])
@@ -167,7 +183,7 @@ def test_stonith_max_attempts_decides_when_the_cluster_gives_up(attempts, verdic
     log.topology.stack.properties["stonith-max-attempts"] = attempts
     for t in range(5):
         log.bmc(7 + t, C, ok=False)
-    assert log.end(300).check(NAME).verdict is verdict
+    assert log.unclean(6.5, C).end(300).check(NAME).verdict is verdict
 
 
 def test_no_fencing_is_required_while_it_is_disabled():
@@ -220,7 +236,7 @@ def test_several_lost_nodes_may_be_fenced_sequentially():
     log = two_of_five_lost().bmc(8, "rs-04", took=45).off(53, "rs-04").bmc(54, "rs-05", took=45).off(99, "rs-05")
     assert log.end(300).check(NAME).verdict is PASS
     assert two_of_five_lost().end(300).check(NAME).verdict is FAIL
-    assert two_of_five_lost(unfenceable=frozenset({"rs-04"})).end(300).check(NAME).verdict is PASS
+    assert two_of_five_lost(unfenceable=frozenset({"rs-04"})).unclean(7, "rs-04").end(300).check(NAME).verdict is PASS
 
 
 def test_with_sbd_the_poison_pill_is_the_evidence():

@@ -201,7 +201,8 @@ def test_no_service_without_quorum(case, build, verdict):
 def test_an_unmanaged_resource_need_not_stop_without_quorum(impact, healed, verdict):
     """The cluster software is updated while the services keep running."""
     log = base().fault(5, "maintenance", healed=healed, impact=impact).quorum(10, A, False).end(60)
-    assert log.check(QUORUM).verdict is verdict
+    assert log.check(QUORUM).verdict is FAIL
+    assert log.status(6, managed=False).check(QUORUM).verdict is verdict
 
 
 def test_the_topology_sets_the_time_to_stop():

@@ -13,7 +13,7 @@ from fenceline.model.load import load_topology
 from fenceline.model.verdict import Verdict
 from tests.corpus import runs
 from tests.judge.invariants.recovery_helpers import base
-from tests.judge.logs import A, B, Log, green, ns, topology
+from tests.judge.logs import A, B, Log, as_generated, green, ns, topology
 
 PASS, FAIL, UNKNOWN = Verdict.PASS, Verdict.FAIL, Verdict.UNKNOWN
 
@@ -301,8 +301,10 @@ def test_a_second_fault_that_cost_nothing_excuses_nothing(run):
         ("led-12-slow-disk", 86.4),
     ],
 )
-def test_writes_that_time_out_on_a_slow_path_are_undecided(run, seconds):
-    judgement = judged(run)
+def test_writes_that_time_out_on_a_slow_path_are_undecided_only_in_a_generated_schedule(run, seconds):
+    events, cluster = runs.load(next(runs.RUNS.glob(f"*/{run}*")))
+    judgement = judge(as_generated(events), cluster)
+    assert judged(run).verdict is (UNKNOWN if History(events, cluster).has("chaos") else FAIL)
     assert {result.check: result.verdict for result in judgement.results}["failover budget"] is UNKNOWN
     assert (judgement.verdict, judgement.failovers[-1].seconds) == (UNKNOWN, pytest.approx(seconds, abs=0.1))
 
@@ -343,7 +345,8 @@ def test_a_controller_that_blocks_on_a_dead_remote_node_fails():
 
 
 def test_sentinels_may_fail_over_when_most_of_them_cannot_reach_the_primary():
-    assert judged("red-08-redis-rpo").verdict is PASS
+    violated = [result.check for result in judged("red-08-redis-rpo").results if not result.found_nothing]
+    assert violated == ["failover budget"]  # the scenario does not expect its outage
 
 
 @pytest.mark.parametrize(

@@ -11,7 +11,7 @@ from tests.corpus import runs
 from tests.judge.episode_builder import Episode
 from tests.judge.logs import A, B, C, Log, pass_if_not_applicable, topology
 
-PASS, FAIL = Verdict.PASS, Verdict.FAIL
+PASS, FAIL, UNKNOWN = Verdict.PASS, Verdict.FAIL, Verdict.UNKNOWN
 FENCED, MOVED, LIVENESS = "fenced only for cause", "moved only for cause", "failover budget"
 
 
@@ -62,10 +62,14 @@ def test_a_requested_stop_is_not_blamed_on_a_split():
 @pytest.mark.parametrize(
     ("build", "verdict"),
     [
-        pytest.param(lambda: stopping(A, B, confirmed_s=55), PASS, id="both are stopping"),
+        pytest.param(
+            lambda: stopping(A, B, confirmed_s=55).add(58, "fault", None, "fault.healed", id=1),
+            UNKNOWN,
+            id="both are stopping",
+        ),
         pytest.param(
             lambda: cut(stopping(A), healed=50).partitioned(12, (A,), (B,)).cut(12, B, "fence").boots(43, B),
-            PASS,
+            UNKNOWN,
             id="the stopping node wins a split",
         ),
         pytest.param(lambda: stopping(A), FAIL, id="a slow stop delays the takeover"),
@@ -76,8 +80,7 @@ def test_a_requested_stop_is_not_blamed_on_a_split():
     ],
 )
 def test_a_service_is_required_once_a_member_is_not_stopping(build, verdict):
-    result = build().stops(8, A).starts(60, B).finish(100).check(LIVENESS)
-    assert result.verdict is verdict, result.reason
+    assert build().stops(8, A).starts(60, B).finish(100).verdicts(LIVENESS) == (FAIL, verdict)
 
 
 @pytest.mark.parametrize(

@@ -12,7 +12,7 @@ from random import Random
 from typing import Any
 
 from fenceline.core.clock import SECOND
-from fenceline.judge.exemptions.scenario import expected_outage
+from fenceline.judge.exemptions.scenario import declared_outage
 from fenceline.judge.timeline.fault_records import fault_records
 from fenceline.judge.timeline.history import History
 from fenceline.judge.timeline.intervals import Interval, Key, Span
@@ -137,7 +137,7 @@ class LogSpan:
 
     def expects_outage(self, service: str) -> bool:
         """Return whether the scenario expects ``service`` to be down during the span."""
-        return any(expected_outage(self.history, service, Span(ns, ns)) for ns in (self.begin_ns, self.until_ns))
+        return any(declared_outage(self.history, service, Span(ns, ns)) for ns in (self.begin_ns, self.until_ns))
 
     def is_unaffected(self, node: str) -> bool:
         """Return whether all faults so far affected only other members."""

@@ -21,10 +21,10 @@ PASS, FAIL, UNKNOWN = Verdict.PASS, Verdict.FAIL, Verdict.UNKNOWN
         ("a real server is dead, and still gets clients", 40, 2, Impact(lost=frozenset({"real"})), FAIL),
         ("the dead server is detected in time", 13, 2, Impact(lost=frozenset({"real"})), PASS),
         ("one in a hundred fails", 40, 100, Impact(lost=frozenset({"real"})), PASS),
-        ("the service's network loses packets", 40, 2, services_slowed(["web"], 0.3), PASS),
-        ("the delay is too small to explain it", 40, 2, services_slowed(["web"], 0.005), FAIL),
+        ("the service's network loses packets", 40, 2, services_slowed(["web"], 0.3), UNKNOWN),
+        ("even a small delay leaves a doubt", 40, 2, services_slowed(["web"], 0.005), UNKNOWN),
         ("only the standby's link does", 40, 2, services_slowed(["web"], 0.3, B), FAIL),
-        ("a fault slows the cluster", 40, 2, Impact(slower_s=0.3), UNKNOWN),
+        ("a fault slows the cluster", 40, 2, Impact(slower_s=0.3), FAIL),
         ("the service stays on an overloaded node", 40, 2, Impact(victims=frozenset({A})), FAIL),
     ],
 )
@@ -35,17 +35,19 @@ def test_a_persistent_share_of_failures_violates_liveness(case, until, share, im
         is_good = not 5 < sent < until or step % share
         log.request(sent, 0.004 if is_good else 0.5, bool(is_good), A if is_good else None)
     result = log.end(61).check("failover budget")
-    assert result.verdict is verdict, result.reason
+    assert log.verdicts() == (PASS if verdict is PASS else FAIL, verdict)
     assert verdict is PASS or "in total" in result.reason
 
 
-@pytest.mark.parametrize(("delay_s", "fails_after_s", "verdict"), [(0.005, 1, FAIL), (2, 1, UNKNOWN), (2, 0.004, FAIL)])
+@pytest.mark.parametrize(
+    ("delay_s", "fails_after_s", "verdict"), [(0.005, 1, FAIL), (2, 1, UNKNOWN), (2, 0.004, UNKNOWN)]
+)
 def test_a_delay_does_not_excuse_repeated_stalls(delay_s, fails_after_s, verdict):
     log = Log().baseline().ready(1).fault(5, "a fault", A, impact=services_slowed(["web"], delay_s))
     for step in range(1200):
         is_good = not 100 < step < 800 or step % 80 < 2
         log.request(1 + step / 20, 0.004 if is_good else fails_after_s, is_good, A if is_good else None)
-    assert log.end(61).check("failover budget").verdict is verdict
+    assert log.end(61).verdicts() == (FAIL, verdict)
 
 
 def stalled_writes(
@@ -70,13 +72,13 @@ def stalled_writes(
     [
         ("the disk keeps working", {}, UNKNOWN),
         ("a queue builds up first", {"since_s": 30}, UNKNOWN),
-        ("another fault comes during the stall", {"other_s": 20}, UNKNOWN),
-        ("an earlier fault did no harm", {"other_s": 3}, UNKNOWN),
+        ("another fault comes during the stall", {"other_s": 20}, FAIL),
+        ("an earlier fault is still active", {"other_s": 3}, FAIL),
         ("the disk is not observed", {"disk_until_s": 0}, UNKNOWN),
-        ("nor does the stall begin with the delay", {"disk_until_s": 0, "since_s": 30}, FAIL),
-        ("the disk falls idle", {"disk_until_s": 15}, FAIL),
-        ("even if it is very slow", {"disk_until_s": 15, "delay_s": 45}, FAIL),
-        ("the writes are refused", {"took_s": 0.01, "delay_s": 45}, FAIL),
+        ("nor does the stall begin with the delay", {"disk_until_s": 0, "since_s": 30}, UNKNOWN),
+        ("the disk falls idle", {"disk_until_s": 15}, UNKNOWN),
+        ("even if it is very slow", {"disk_until_s": 15, "delay_s": 45}, UNKNOWN),
+        ("the writes are refused", {"took_s": 0.01, "delay_s": 45}, UNKNOWN),
         ("the delay is too small", {"delay_s": 0.9}, FAIL),
         ("the delay is on the standby", {"node": B}, FAIL),
         ("the stall is older than the delay", {"since_s": 4}, FAIL),
@@ -86,8 +88,8 @@ def stalled_writes(
         ("another fault stops the reads too", {"other_s": 30, "reads_until_s": 30}, FAIL),
     ],
 )
-def test_a_slow_disk_may_explain_a_slow_service_but_not_a_blocked_one(case, changes, verdict):
-    assert stalled_writes(**changes).check("failover budget").verdict is verdict
+def test_a_slow_disk_leaves_a_stall_undecided_only_in_a_generated_schedule(case, changes, verdict):
+    assert stalled_writes(**changes).verdicts() == (FAIL, verdict)
 
 
 @pytest.mark.parametrize(("until", "verdict"), [(8, PASS), (13, FAIL)])

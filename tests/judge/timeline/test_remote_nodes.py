@@ -78,14 +78,19 @@ def moving() -> Log:
 
 def add_status(log: Log, t: float, holder: str | None) -> Log:
     """The cluster reports which member holds the connection."""
-    members = [{"name": name, "online": True, "standby": name == FIRST and t > 20} for name in (FIRST, SECOND, REMOTE)]
+    members = [
+        {"name": name, "online": True, "standby": name == FIRST and t > 20, "maintenance": False}
+        for name in (FIRST, SECOND, REMOTE)
+    ]
     return log.add(
         t,
         "stack",
         FIRST,
         "state",
         members=members,
-        resources=[{"name": REMOTE, "active": holder is not None, "nodes": [holder] if holder else []}],
+        resources=[
+            {"name": REMOTE, "active": holder is not None, "nodes": [holder] if holder else [], "managed": True}
+        ],
     )
 
 
@@ -177,7 +182,11 @@ CUT = make_fault("network-cut", node=REMOTE, networks="heartbeat").impact(load_t
         ("it resumes after fencing was due", lambda: lost(healed=300), Verdict.FAIL),
         (
             "the cluster is in maintenance mode",
-            lambda: lost().fault(9, "maintenance", id=2, impact=Impact(unmanaged=frozenset({"web"}))),
+            lambda: (
+                lost()
+                .fault(9, "maintenance", id=2, impact=Impact(unmanaged=frozenset({"web"})))
+                .status(9.5, maintenance=True)
+            ),
             Verdict.PASS,
         ),
         ("it was shut down cleanly", lambda: lost(Impact(left=frozenset({REMOTE}))), Verdict.PASS),

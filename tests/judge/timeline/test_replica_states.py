@@ -120,10 +120,8 @@ def returned(log: Log, t: float) -> Log:
     ],
 )
 def test_whether_the_other_node_is_required_to_run_the_service(case, build, verdict):
-    result = lost(build(base()), 90).check("failover budget")
-    assert result.verdict is verdict, result.reason
+    assert lost(build(base()), 75).verdicts() == (FAIL, verdict)
 
 
 def test_the_service_is_required_again_once_the_sync_source_is_back():
-    result = lost(disk(base(), 10, "Inconsistent"), 399).check("failover budget")
-    assert result.verdict is FAIL, result.reason
+    assert lost(disk(base(), 10, "Inconsistent"), 399).verdicts() == (FAIL, FAIL)

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from fenceline.judge.exemptions.slowdowns import may_be_degraded_by_fault
+from fenceline.judge.expectations.degradation import may_be_degraded_by_fault
 from fenceline.judge.timeline.history import History
 from fenceline.judge.timeline.outages import service_outages
 from fenceline.model.impact import Impact
