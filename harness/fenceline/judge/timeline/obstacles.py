@@ -2,12 +2,12 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Collection, Iterator
 from dataclasses import dataclass
 from enum import StrEnum
 from itertools import pairwise, product
 
-from fenceline.impacts.survivability import find_obstacle, required_services
+from fenceline.impacts.survivability import find_obstacle, required_services, unfenceable_nodes
 from fenceline.judge.timeline.history import History, once_per_run, times_of
 from fenceline.judge.timeline.impairment import Impairment, impairments
 from fenceline.judge.timeline.intervals import FOREVER, IntervalSet, Span
@@ -54,12 +54,14 @@ def _unsurvivable_part(history: History, service: str, entry: Impairment) -> Int
     if not find_obstacle(topology, service, entry.impact, stays_in_place=False):
         return IntervalSet()
     # A fence device that does not work matters only once the cluster needs it.
-    return whole & fencing_times(history) if history.has("unclean.watch") or history.has("unclean") else whole
+    nodes = () if entry.impact.unable_to_fence else unfenceable_nodes(topology, entry.impact)
+    return whole & fencing_times(history, nodes) if history.has("unclean.watch") or history.has("unclean") else whole
 
 
-def fencing_times(history: History) -> IntervalSet:
-    """Return the times in which the cluster tried to fence any node."""
-    return IntervalSet(span for node in history.topology.service_nodes for span in fencing_attempts(history, node))
+def fencing_times(history: History, nodes: Collection[str] = ()) -> IntervalSet:
+    """Return the times in which the cluster tried to fence one of ``nodes``, or by default any node."""
+    nodes = nodes or history.topology.service_nodes
+    return IntervalSet(span for node in nodes for span in fencing_attempts(history, node))
 
 
 @once_per_run
