@@ -118,11 +118,19 @@ def back_ns(history: History, node: str, since_ns: int) -> int:
 
 
 def joined_ns(history: History, node: str, since_ns: int) -> int:
-    """Return when the member ``node`` next had quorum or a majority, or was a VRRP router in any state."""
+    """Return when the member ``node`` next had quorum or a majority, or was a VRRP router in any state.
+
+    If a majority of the members runs but does not come together, return when it should have.
+    """
     majority = len(history.topology.cluster_nodes) // 2 + 1
     views = (view for view in history.of(View, node, Span(since_ns)) if view.quorate or len(view.members) >= majority)
     states = (each for each in history.decisions if (each.kind, each.node) == ("vrrp.state", node))
-    return min(first_ns(views), first_ns(each for each in states if each.t_ns > since_ns))
+    met_ns = min(first_ns(views), first_ns(each for each in states if each.t_ns > since_ns))
+    for view in history.of(View, during=Span(since_ns, met_ns)):
+        running = [name for name, each in current_views(history, view.t_ns).items() if each.members]
+        if node in running and len(running) >= majority:
+            return min(met_ns, view.t_ns + to_ns(_START_S))
+    return met_ns
 
 
 def was_loss_detected(history: History, node: str, span: Span) -> bool:
