@@ -79,6 +79,8 @@ def fencing_postponed(history: History, loss: Loss) -> Iterator[ExemptionUse]:
             or loss.survivor in impact.unable_to_fence
         ):
             yield from FENCING_WAITS.where_seen(history, entry.span, fencing_times(history), titles, node)
+        elif loss.survivor in impact.victims | impact.left:
+            yield from FENCING_WAITS.over(history, entry.span, titles, nodes=[node], is_observed=False)
         if impact.unmanaged:  # the maintenance of one node does not keep Pacemaker from fencing it
             yield from UNMANAGED.where_seen(history, entry.span, unmanaged_times(history), titles, node)
         if node in impact.assumed_fenced:

@@ -10,10 +10,11 @@ from fenceline.judge.exemptions.fencing import fencing_postponed, fencing_waived
 from fenceline.judge.exemptions.registry import exempt_times
 from fenceline.judge.exemptions.scenario import manual_changes
 from fenceline.judge.registry import invariant
+from fenceline.judge.timeline.absences import absences
 from fenceline.judge.timeline.causes import causes_of
 from fenceline.judge.timeline.fencings import DEVICE_TOLERANCE_NS, fencing_outcome, fencing_within_s, poison_pills
 from fenceline.judge.timeline.history import History, first, times_of
-from fenceline.judge.timeline.impairment import impaired_times, impairments
+from fenceline.judge.timeline.impairment import impairments
 from fenceline.judge.timeline.intervals import Edge, IntervalSet, Span
 from fenceline.judge.timeline.membership import Loss, all_losses, stopped_since_ns, unknown_span
 from fenceline.model.fencing import SBD
@@ -71,7 +72,7 @@ def _unfenced(history: History, loss: Loss) -> tuple[TimeLimit | None, list[Exem
         return None, []
     survivor = loss.survivor
     able = times_of(history.running(survivor)) & times_of(history.quorate(survivor)) & [Span(loss.seen.t_ns)]
-    able -= impaired_times(history, lambda impact: survivor in impact.lost | impact.left | impact.victims)
+    able -= absences(history)[survivor]
     if (limit := _missed_limit(history, loss, able)) is None:
         return None, []
     uses = list(fencing_postponed(history, loss))
