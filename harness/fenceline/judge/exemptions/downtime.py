@@ -117,7 +117,8 @@ def unjudged_times(history: History, service: str) -> IntervalSet:
 
 def _same_faults_since_ns(history: History, outage: Span) -> int:
     entries = impairments(history, outage)
-    different = (entry.span.end_ns for entry in entries if entry.impact != entries[-1].impact)
+    lacks = [replace(entry.impact, slower_s=0.0, slower_for=frozenset(), reaction_s=0.0) for entry in entries]
+    different = (entry.span.end_ns for entry, lack in zip(entries, lacks, strict=True) if lack != lacks[-1])
     return max(different, default=outage.start_ns)
 
 
