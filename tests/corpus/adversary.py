@@ -337,7 +337,7 @@ def renamed_nodes(events: list[Event], topology: Topology) -> Log:
 def fault_on_another_service(events: list[Event], topology: Topology) -> Log | None:
     """There is one more service, without observable resources, and a lasting fault disturbs it and slows it down."""
     history = History(events, topology)
-    if not topology.stack.manages_resources or not topology.services or not history.has("fault.begin"):
+    if not topology.stack.manages_resources or not topology.services or not history.has("fault.confirmed"):
         return None
     unrelated = {"group": (), "after": (), "colocated_with": (), "apart_from": (), "active": "one"}
     service = next(iter(topology.services.values())).model_copy(update=unrelated)
@@ -366,7 +366,7 @@ def earlier_reboot(events: list[Event], topology: Topology) -> Log | None:
 
     peers = [view for view in views if view.node != node]
     reboot = [
-        *_fault(start_ns, (node,), Impact(left=frozenset({node})), gone_with=[node]),
+        *_fault(start_ns, (node,), Impact(left=frozenset({node})), gone_with=[node], is_generated=False),
         event(1, "guest", node, "quorum", quorate=False, members=[]),
         *(
             event(1, "guest", view.node, "quorum", quorate=True, members=sorted(view.members - {node}))
@@ -383,7 +383,7 @@ def earlier_reboot(events: list[Event], topology: Topology) -> Log | None:
 
 def _fault(t_ns: int, targets: tuple[str, ...], impact: Impact, **ending: object) -> list[Event]:
     begin = {"id": "added", "fault": "added", "targets": list(targets), "impact": impact.as_dict(), **ending}
-    begin["is_generated"] = True  # a written fault would end the excuses of a generated schedule
+    begin.setdefault("is_generated", True)  # a written fault would end the excuses of a generated schedule
     stages = (Event(t_ns, "fault", None, kind, {"id": "added"}) for kind in ("fault.injected", "fault.confirmed"))
     return [Event(t_ns, "fault", None, "fault.begin", begin), *stages]
 
