@@ -226,7 +226,7 @@ Feature: Incidents reported from the field
       """
     And the invariant "single VIP owner" is expected to be violated
     And the invariant "fence before takeover" is expected to be violated
-    And an outage of "web" is expected: its address is on two nodes
+    And the invariant "failover budget" may also be violated
     When the interface of the active node in the service network is taken down
     Then "web" relocates to the standby within 40 seconds
     When all faults are healed

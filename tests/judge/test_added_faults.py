@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
 from functools import cache
 from itertools import product
 
@@ -92,9 +93,9 @@ def survivable(log: Log, fault: AddedFault) -> bool:
 
 
 def sparing_the_service(log: Log, fault: AddedFault) -> bool:
-    """The scenario expects the outage for as long as any fault hits the service."""
+    """The scenario expects the outage for as long as any fault hits the node of the service."""
     victims = legitimate_victims(log.topology, fault.impact)
-    is_hit = affects_service(log.topology, "web", A, fault.impact, victims)
+    is_hit = affects_service(log.topology, "web", A, replace(fault.impact, disturbed=frozenset()), victims)
     return not is_hit and survivable(log, fault)
 
 

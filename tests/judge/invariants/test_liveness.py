@@ -544,16 +544,7 @@ def reset(log: Log) -> Log:
         (3, True, reset, (A,), FAIL),
         (2, True, kill_corosync, (A,), PASS),
         (2, True, reset, (A,), PASS),
-        pytest.param(
-            2,
-            False,
-            kill_corosync,
-            (A,),
-            FAIL,
-            marks=pytest.mark.xfail(
-                strict=True, reason="a restarted node that should have quorum alone counts as down"
-            ),
-        ),
+        (2, False, kill_corosync, (A,), FAIL),
         (2, True, lambda log: log.quorum(5.1, A, False), (A,), FAIL),
     ],
 )

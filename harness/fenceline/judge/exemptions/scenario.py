@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
+
 from fenceline.impacts.survivability import affects_service, legitimate_victims
 from fenceline.judge.exemptions.registry import Exemption
 from fenceline.judge.timeline.causes import causes_of
@@ -96,9 +98,10 @@ def _healed_ns(history: History, service: str, down: Span, slack_ns: int) -> int
     if not any(record in earlier for record in faults):
         return -FOREVER
     all_over_ns = max(record.span.end_ns for record in faults)
-    # A fault that is left over does not prolong the outage if it is survivable and spares the service.
+    # A fault that is left over does not prolong the outage if it is survivable and spares the service's node.
     ends_ns = [record.span.end_ns for record in faults if _hits(history, record, service, down)]
     ends_ns += [span.end_ns for span in unsurvivable_times(history, service) if span.overlaps(down)]
+    ends_ns = ends_ns or [record.span.end_ns for record in faults if service in record.impact.disturbed]
     over_ns = min(all_over_ns, max(ends_ns, default=FOREVER))
     healing_ns = first_ns(history.of(Healing))
     if over_ns < healing_ns:
@@ -118,7 +121,7 @@ def _repaired_by_hand_ns(history: History, down: Span) -> int:
 
 
 def _hits(history: History, record: FaultRecord, service: str, down: Span) -> bool:
-    """Return whether the fault affects ``service`` on the node that had it when the outage began."""
-    topology = history.topology
+    """Return whether the fault takes from ``service`` its data, or the node that had it when the outage began."""
+    topology, impact = history.topology, replace(record.impact, disturbed=frozenset())
     owner = last_holder(history, service, down.start_ns)
-    return affects_service(topology, service, owner, record.impact, legitimate_victims(topology, record.impact))
+    return affects_service(topology, service, owner, impact, legitimate_victims(topology, impact))

@@ -6,6 +6,7 @@ from collections.abc import Iterator, Mapping
 from dataclasses import replace
 from itertools import takewhile
 
+from fenceline.impacts.survivability import has_quorum
 from fenceline.judge.timeline.history import History, first_ns
 from fenceline.judge.timeline.intervals import FOREVER, Span, to_ns
 from fenceline.judge.timeline.node_states import ON
@@ -120,15 +121,17 @@ def back_ns(history: History, node: str, since_ns: int) -> int:
 def joined_ns(history: History, node: str, since_ns: int) -> int:
     """Return when the member ``node`` next had quorum or a majority, or was a VRRP router in any state.
 
-    If a majority of the members runs but does not come together, return when it should have.
+    If enough members for that run but do not come together, return when they should have.
     """
-    majority = len(history.topology.cluster_nodes) // 2 + 1
+    topology = history.topology
+    majority = len(topology.cluster_nodes) // 2 + 1
     views = (view for view in history.of(View, node, Span(since_ns)) if view.quorate or len(view.members) >= majority)
     states = (each for each in history.decisions if (each.kind, each.node) == ("vrrp.state", node))
     met_ns = min(first_ns(views), first_ns(each for each in states if each.t_ns > since_ns))
     for view in history.of(View, during=Span(since_ns, met_ns)):
-        running = [name for name, each in current_views(history, view.t_ns).items() if each.members]
-        if node in running and len(running) >= majority:
+        running = frozenset(name for name, each in current_views(history, view.t_ns).items() if each.members)
+        may_start = not topology.stack.quorum.wait_for_all and has_quorum(topology, Impact(), running)
+        if node in running and (may_start or len(running) >= majority):
             return min(met_ns, view.t_ns + to_ns(_START_S))
     return met_ns
 
