@@ -22,16 +22,6 @@ from fenceline.model.topology import Topology
 Partition = frozenset[str]
 
 
-def is_survivable(
-    topology: Topology, off: Collection[str] = (), cut: Collection[str] = (), paused: Collection[str] = ()
-) -> bool:
-    """Return whether all services should keep running without the nodes that are ``off``, ``cut`` or ``paused``."""
-    impact = Impact()
-    for node in sorted({*off, *cut, *paused}):
-        impact |= common_impacts.machine_lost(topology, node)
-    return all(exemption_reason(topology, name, impact) is None for name in topology.services)
-
-
 class Obstacle(NamedTuple):
     """The reason why a service cannot run, with the names of the machines."""
 

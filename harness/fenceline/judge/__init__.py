@@ -5,7 +5,6 @@ why an invariant may not be required. ``verdict`` combines the results. Everythi
 ``load_run`` and ``judge_folder``, which read a run folder.
 """
 
-from fenceline.impacts.survivability import is_survivable
 from fenceline.judge.declarations import check
 from fenceline.judge.registry import INVARIANTS, all_invariants
 from fenceline.judge.timeline.history import History
@@ -18,7 +17,6 @@ __all__ = [
     "all_incidents",
     "all_invariants",
     "check",
-    "is_survivable",
     "judge",
     "judge_folder",
     "judgement_to_json",

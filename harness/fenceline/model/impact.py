@@ -1,8 +1,7 @@
 """The impact of a fault: what the cluster lacks while the fault is active.
 
-Each fault declares its impact, and the ``fault.begin`` event carries it. The judge, which checks a run's event log,
-knows nothing else about a fault. The impact alone decides what is required of the cluster, which nodes may be fenced
-and which services may be interrupted.
+Each fault declares its impact, and the ``fault.begin`` event carries it. The impact is a prediction. It guides the
+generator of schedules, and says which fencing or interruption has a cause. By itself it never excuses an outage.
 """
 
 from __future__ import annotations
@@ -143,40 +142,23 @@ class Impact:
     @property
     def longest_delay_s(self) -> float:
         """The extra seconds that the failover of the most affected service may take, including ``reaction_s``."""
-        return self.delay_s(self._slowed_services) + self.reaction_s
+        actions_s = math.fsum(seconds for *_, seconds in self.slower_actions)
+        return self.delay_s(self._slowed_services) + actions_s + self.reaction_s
 
     def fencing_delay_s(self, node: str) -> float:
         """Return the extra seconds that the fencing of ``node`` may take."""
         return self.slower_s + math.fsum(seconds for target, seconds in self.fencing_slower if target == node)
 
-    def delay_s(
-        self,
-        services: Collection[str],
-        nodes: Collection[str] | None = None,
-        actions: Collection[tuple[str, str, str]] | None = None,
-    ) -> float:
-        """Return the extra seconds that a failover may take.
+    def delay_s(self, services: Collection[str], nodes: Collection[str] | None = None) -> float:
+        """Return the extra seconds that a slow disk, network or CPU may add to a failover.
 
         Args:
             services: The services that take part. The one with the longest delay counts.
             nodes: The nodes that take part, or None for all.
-            actions: (service, node, action) for each action that takes part, or None for all those of ``services`` on
-                ``nodes``.
         """
-
-        def takes_part(node: str) -> bool:
-            return nodes is None or node == ANY_NODE or node in nodes
-
-        by_service = (
-            math.fsum(seconds for name, node, seconds in self.slower_for if name == service and takes_part(node))
-            for service in services
-        )
-        by_action = (
-            seconds
-            for name, node, action, seconds in self.slower_actions
-            if (name in services and takes_part(node) if actions is None else (name, node, action) in actions)
-        )
-        return self.slower_s + max(by_service, default=0.0) + math.fsum(by_action)
+        on_path = [entry for entry in self.slower_for if nodes is None or entry[1] in (ANY_NODE, *nodes)]
+        delays_s = (math.fsum(seconds for name, _, seconds in on_path if name == service) for service in services)
+        return self.slower_s + max(delays_s, default=0.0)
 
     def concerns_only_others(self, services: Collection[str]) -> bool:
         """Return whether the impact names some services, none of them among ``services``, and affects nothing else."""

@@ -5,8 +5,9 @@ from __future__ import annotations
 import pytest
 
 from fenceline.faults import make_fault
+from fenceline.impacts.common_impacts import machine_lost
 from fenceline.impacts.survivability import exemption_reason, legitimate_victims
-from fenceline.judge import History, is_survivable
+from fenceline.judge import History
 from fenceline.judge.settling import Until, waits
 from fenceline.judge.timeline.impairment import impact_at
 from fenceline.judge.timeline.intervals import FOREVER
@@ -20,6 +21,13 @@ from tests.judge.invariants.liveness_helpers import base, cut, outage
 from tests.judge.logs import SAN, A, B, C, Log, farm, topology
 
 PASS, FAIL, UNKNOWN = Verdict.PASS, Verdict.FAIL, Verdict.UNKNOWN
+
+
+def is_survivable(cluster_topology, off=(), cut=(), paused=()):
+    impact = Impact()
+    for node in (*off, *cut, *paused):
+        impact |= machine_lost(cluster_topology, node)
+    return exemption_reason(cluster_topology, "web", impact) is None
 
 
 @pytest.mark.parametrize(

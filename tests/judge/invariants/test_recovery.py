@@ -7,7 +7,6 @@ from dataclasses import replace
 import pytest
 
 from fenceline.judge import History, judge
-from fenceline.judge.timeline.phases import detection_ns
 from fenceline.judge.timeline.redundancy import redundancy
 from fenceline.model.load import load_topology
 from fenceline.model.verdict import Verdict
@@ -398,7 +397,6 @@ def test_the_wait_before_a_second_move_is_not_the_time_to_move_the_address():
     assert sum(phase.seconds for phase in outage.phases if phase.name == "vip") < 1
     assert [round(phase.seconds) for phase in outage.phases if phase.name == "detect"] == [0, 37]
     assert sum(phase.seconds for phase in outage.phases) == pytest.approx(outage.seconds)
-    assert detection_ns(outage) < 1e9  # the exemptions count from the start of the outage
 
 
 @pytest.mark.parametrize(("run", "expected_s"), [("web-remote-fencing-delay", (6, 41)), ("web-remote-remote", (97, 0))])

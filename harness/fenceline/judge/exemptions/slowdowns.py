@@ -49,7 +49,7 @@ def possible_delays(history: History, outage: Outage) -> IntervalSet:
         for node in topology.service_nodes:
             delays |= _at_most(fencing_times(history), during, record.impact.fencing_delay_s(node))
             path = None if spans_nodes(topology, name) else [node]
-            seconds = record.impact.delay_s(required_services(topology, name), path, actions=())
+            seconds = record.impact.delay_s(required_services(topology, name), path)
             if not seconds:
                 continue
             busy = (each.span for action in ACTIONS for each in operations(history, name, node, action))

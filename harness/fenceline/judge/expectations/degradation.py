@@ -17,7 +17,7 @@ def may_be_degraded_by_fault(history: History, outage: Outage) -> bool:
     owners = [node for node in (outage.owner_before, outage.owner_after) if node]
     path = None if spans_nodes(history.topology, name) else owners or None
     active = (record.impact for record in faults_during(history, span))
-    delay_s = sum(impact.delay_s([name], path, actions=()) for impact in active if impact.slower_for)
+    delay_s = sum(impact.delay_s([name], path) for impact in active if impact.slower_for)
     # A mean delay in each direction can make only this share of the requests late (Markov's inequality).
     if outage.failed_share >= min(2 * to_ns(delay_s) / SLOW_NS, 1.0):
         return False

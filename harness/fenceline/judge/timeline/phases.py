@@ -27,7 +27,7 @@ from fenceline.model.event import (
     Unclean,
     View,
 )
-from fenceline.model.verdict import Outage, Phase
+from fenceline.model.verdict import Phase
 
 PHASES = ("detect", "quorum", "stop", "fence", "decide", "storage", "vip", "service", "first reply")
 #: The name of the last phase if the log ends before the outage does.
@@ -35,11 +35,6 @@ NO_REPLY = "no reply"
 #: The only phase of a degraded period.
 DEGRADED = "degraded"
 _START_PHASES = {"mount": "storage", "address": "vip", "listen": "service", "leader": "service"}
-
-
-def detection_ns(outage: Outage) -> int:
-    """Return how long the failure that began ``outage`` went unnoticed."""
-    return next((to_ns(phase.seconds) for phase in outage.phases if phase.name == "detect"), 0)
 
 
 @dataclass

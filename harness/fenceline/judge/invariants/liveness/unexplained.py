@@ -153,6 +153,9 @@ def _may_disturb(
     machines = {*nodes, *topology.services[name].real_servers, topology.storage_host(name)}
     victims, targets = legitimate_victims(topology, impact), set(cause.record.begin.targets)
     # A slow peer delays a takeover, but not a service that stays on its node.
-    is_slower = impact.delay_s(coupled, nodes) > 0 and not (targets and targets <= all_nodes - nodes)
+    has_slow_action = any(service in coupled and node in nodes for service, node, *_ in impact.slower_actions)
+    is_slower = (has_slow_action or impact.delay_s(coupled, nodes) > 0) and not (
+        targets and targets <= all_nodes - nodes
+    )
     is_hit = not machines.isdisjoint(targets | impact.unavailable | {node for node, _ in impact.lost_paths})
     return is_slower or is_hit or any(affects_service(topology, name, node, impact, victims) for node in nodes)
