@@ -490,3 +490,11 @@ def test_a_step_does_not_await_a_resync_after_which_nothing_can_move_back():
 def test_an_operation_without_a_logged_end_is_over_with_its_transition(afterwards, is_awaited):
     log = serving(30).add(5, "log", A, "operation.begin", action="start", resource="ping", on=A, transition="3")
     assert (f"the start of ping on {A}" in under_way(afterwards(log), 20)) is is_awaited
+
+
+def test_a_step_does_not_wait_for_a_repaired_node_if_no_service_has_moved():
+    """Otherwise a look at the cluster would let a long check, such as keepalived's ``rise``, run out."""
+    pinged = load_topology("web-iscsi")
+    log = add_fault(serving(40, pinged), 5, "a-fault", B, healed=6)
+    assert settled_s(log, 6.5, Until.NEXT_STEP) == 6 + QUIET_S
+    assert pinged.stack.placement_s(pinged, "web") > QUIET_S

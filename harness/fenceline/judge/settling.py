@@ -105,7 +105,7 @@ def waits(history: History, now_ns: int, until: Until) -> list[Wait]:
     if until is not Until.FAULTS_SHOW:
         found += [*_outages(history, until), *_operations(history), *_starting_members(history)]
         found += [*_resyncs(history, until), *_open_limits(history)]
-        found += _quiet(history, _repairs(history), after_repair=True)
+        found += _quiet(history, _repairs(history), after_repair=_has_any_moved(history))
         if not acts_by_chance(impact_at(history, history.log_end_ns)):  # otherwise it is not quiet before the healing
             found += _quiet(history, _changes(history), after_repair=False)
     return [wait for wait in found if wait.due_ns > now_ns]
@@ -129,6 +129,14 @@ def should_be_quiet(history: History) -> bool:
 def acts_by_chance(impact: Impact) -> bool:
     """Return whether a fault with ``impact`` does harm at no fixed time, as packet loss does."""
     return bool(impact.lossy_links or impact.unstable_membership or impact.slower_for)
+
+
+def _has_any_moved(history: History) -> bool:
+    """Return whether a service is not where it began. Only then can a repair make the cluster move it back."""
+    start_ns, now_ns = history.ready_ns, history.log_end_ns
+    return any(
+        owner_at(history, name, start_ns) != owner_at(history, name, now_ns) for name in history.topology.services
+    )
 
 
 def _repairs(history: History) -> Iterator[tuple[int, str]]:
@@ -228,7 +236,8 @@ def _fencings(history: History) -> Iterator[Wait]:
 def _operations(history: History) -> Iterator[Wait]:
     for begin, end in logged_operations(history):
         node, since = str(begin.node), Span(begin.t_ns, history.log_end_ns)
-        if end or not history.ran_throughout(node, since) or stack_started_ns(history, node, since.end_ns) > begin.t_ns:
+        has_stopped = any(not view.members for view in history.of(View, node, since))
+        if end or has_stopped or not history.ran_throughout(node, since):
             continue
         # Not every end is logged, but a transition ends only after its operations.
         view = history.last(View, node, since.end_ns)

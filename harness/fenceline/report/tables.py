@@ -160,6 +160,9 @@ def redundancy_text(judgement: Judgement) -> str:
         remark = "" if after_heal_s is None else f", of which {after_heal_s:.1f} s followed the last healing"
     if skipped_s := redundancy.get("skipped_boot_s"):
         length += f" ({longest_s - skipped_s:.1f} s in this run, and {skipped_s:.1f} s of boot time that it skipped)"
+    if others_s := redundancy.get("other_losses_s"):
+        count = "once" if len(others_s) == 1 else f"{len(others_s)} times"
+        remark += f". It also lacked it {count} more, for at least {sum(others_s):.1f} s"
     return f"the cluster lacked redundancy for {length}{remark}"
 
 

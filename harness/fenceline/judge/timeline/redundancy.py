@@ -46,6 +46,7 @@ def redundancy(history: History) -> dict[str, Any] | None:
         healing. If no check followed the last loss, ``restored_s`` is None and ``seconds`` is a lower bound.
         The same holds after a manual step, since nobody knows when an administrator would have done it.
         Both lengths include the boot time that the final healing skipped, which is ``skipped_boot_s`` if there was any.
+        If it was also lost at other times, ``other_losses_s`` has a lower bound for each of them.
     """
     losses = _losses(history) if history.is_ready else []
     if not losses:
@@ -57,6 +58,7 @@ def redundancy(history: History) -> dict[str, Any] | None:
     healings = history.of(FaultHealed, during=span)
     skips, after_heal = history.of(BootSkipped), Span(healings[-1].t_ns, span.end_ns) if healings else None
     skipped_s = skipped_boot_s(skips, span)
+    others_s = [other.seen.seconds for other in losses if not other.possible.touches(span)]
     return {
         "lost_s": (span.start_ns - history.start_ns) / SECOND,
         "restored_s": (span.end_ns - history.start_ns) / SECOND if is_restored else None,
@@ -64,6 +66,7 @@ def redundancy(history: History) -> dict[str, Any] | None:
         "plus_minus": span.seconds - longest_seen.seen.seconds + (loss.first.late_ns + longest_seen.late_ns) / SECOND,
         "after_heal_s": after_heal.seconds + skipped_boot_s(skips, after_heal) if after_heal is not None else None,
         **({"skipped_boot_s": skipped_s} if skipped_s else {}),
+        **({"other_losses_s": others_s} if others_s else {}),
     }
 
 
