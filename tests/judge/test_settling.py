@@ -498,3 +498,23 @@ def test_a_step_does_not_wait_for_a_repaired_node_if_no_service_has_moved():
     log = add_fault(serving(40, pinged), 5, "a-fault", B, healed=6)
     assert settled_s(log, 6.5, Until.NEXT_STEP) == 6 + QUIET_S
     assert pinged.stack.placement_s(pinged, "web") > QUIET_S
+
+
+def test_a_failure_is_awaited_until_it_has_expired_and_the_service_may_move_back():
+    expiring = load_topology("web-iscsi")
+    assert expiring.stack.failure_timeout_s(expiring, "web") == 20
+    log = serving(60, expiring).add(5, "guest", A, "monitor.failed", resource="web-daemon")
+    assert not under_way(log, 10)
+    log.listen(5, A, False).vip(5.5, A, False).mount(6, A, False).mount(6.5, B).vip(7, B).listen(7.5, B)
+    assert under_way(log, 10) == {f"the failure of web-daemon on {A} to expire"}
+    assert settled_s(log, 10) == 5 + 20 + QUIET_S
+    assert not under_way(log, 10, Until.NEXT_STEP)
+
+
+@pytest.mark.parametrize(("starts_s", "is_awaited"), [((5, 22), True), ((22,), False), ((1, 5, 9, 13, 22), False)])
+def test_an_outage_that_recurs_is_awaited_until_the_budget_is_used_up(starts_s, is_awaited):
+    log = add_fault(base(), 0.9, "link-flap", A, disturbed=["web"])
+    for up_s, down_s in zip((0, *(start + 3 for start in starts_s)), starts_s, strict=False):
+        log.good(up_s, down_s, A, interval_s=0.1).bad(down_s, down_s + 3, took=0.001, interval_s=0.1)
+    log.good(25, 40, A, interval_s=0.1)
+    assert ("a further outage of web" in under_way(log, 35)) is is_awaited

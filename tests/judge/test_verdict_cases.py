@@ -10,7 +10,7 @@ import pytest
 
 from fenceline.judge import judge
 from fenceline.model.verdict import Judgement, Verdict
-from fenceline.report.tables import downtime_text
+from fenceline.report.tables import downtime_text, redundancy_text
 from tests.corpus import runs
 
 
@@ -80,3 +80,39 @@ def test_a_takeover_may_wait_while_the_fence_device_cannot_complete_a_reboot():
     assert judgement.verdict is Verdict.PASS
     # The takeover after the fencing, which was reported at 167.2 s, is not exempt.
     assert max(use.end_ns for _, use in judgement.exemptions) / 1e9 == pytest.approx(167.2, abs=0.1)
+
+
+@pytest.mark.parametrize(
+    ("title", "reason"),
+    [
+        ("change-consumer-is-stuck", r"stack stops on request: move on db-02: requested at"),
+        ("bmc-stops-answering", r"failover budget: .* never fenced\. If this outage is intended, add: Given an outage"),
+        ("backup-does-not-take-over", r"failover budget: .*: 31\.\d+ s, budget 10 s; .* no node was ready to run it"),
+        ("two-data-sites-fails", r"membership settles: "),
+        ("duo-earlier-outage", r"failover budget: .*: 22\.\d+ s in total, of which 6\.\d+ s were expected"),
+        ("declared-then-slow-failback", r"failover budget: .*: 21\.\d+ s in total, of which 5\.\d+ s were expected"),
+        ("commands-and-a-slow-recovery", r"failover budget: .*: 20\.\d+ s, of which 4\.\d+ s were expected"),
+    ],
+)
+def test_neither_a_declaration_nor_an_early_end_hides_the_failure(title, reason):
+    assert judged(title).verdict is Verdict.FAIL
+    assert re.match(reason, judged(title).reason), judged(title).reason
+
+
+def test_the_maintenance_of_another_node_does_not_make_a_service_unmanaged():
+    assert judged("duo-chaos-by-hand").verdict is Verdict.UNKNOWN
+
+
+@pytest.mark.parametrize("title", ["a-crash-in-maintenance-mode-dd347f", "keepalived-chaos-everything-ab0f3e"])
+def test_an_outage_that_is_expected_or_unavoidable_passes_and_says_so(title):
+    assert judged(title).verdict is Verdict.PASS
+    assert re.search("were (expected|not judged)", judged(title).caveat)
+
+
+def test_a_power_cut_ends_when_its_fenced_node_is_back():
+    text = redundancy_text(judged("between-two-power-cuts"))
+    assert re.search(r"at least 74\.\d s \(46\.\d s in this run.* once more, for at least 36\.\d s$", text), text
+
+
+def test_the_start_of_a_fence_device_does_not_begin_the_start_of_a_service():
+    assert longest_phase("duo-two-healings", "web") == ("decide", 22)

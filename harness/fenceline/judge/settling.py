@@ -34,6 +34,7 @@ from fenceline.judge.timeline.obstacles import unsurvivable_times
 from fenceline.judge.timeline.operations import logged_operations
 from fenceline.judge.timeline.outages import ownership_outages, service_outages
 from fenceline.judge.timeline.ownership import last_holder, owner_at, resource_intervals
+from fenceline.judge.timeline.resource_actions import resource_actions, resource_names
 from fenceline.judge.timeline.resources import all_resource_keys
 from fenceline.judge.timeline.views import back_ns, current_views, stack_started_ns
 from fenceline.model.event import (
@@ -105,6 +106,8 @@ def waits(history: History, now_ns: int, until: Until) -> list[Wait]:
     if until is not Until.FAULTS_SHOW:
         found += [*_outages(history, until), *_operations(history), *_starting_members(history)]
         found += [*_resyncs(history, until), *_open_limits(history)]
+        if until is Until.END:
+            found += [*_expiring_failures(history), *_recurring_outages(history)]
         found += _quiet(history, _repairs(history), after_repair=_has_any_moved(history))
         if not acts_by_chance(impact_at(history, history.log_end_ns)):  # otherwise it is not quiet before the healing
             found += _quiet(history, _changes(history), after_repair=False)
@@ -277,6 +280,37 @@ def _resyncs(history: History, until: Until) -> Iterator[Wait]:
         is_running = history.ran_throughout(node, Span(state.t_ns, history.log_end_ns))
         if state.replication == "SyncTarget" and is_running and (until is Until.END or node in first_owners):
             yield Wait(f"the resync of {resource} to {node}", state.t_ns, state.t_ns + _LONGEST_NS)
+
+
+def _expiring_failures(history: History) -> Iterator[Wait]:
+    """Yield the failures on a node that a service has left, and to which it may return once they have expired."""
+    topology, now_ns = history.topology, history.log_end_ns
+    cleanups_ns = [cleanup.t_ns for cleanup in history.events_of("cleanup", "healing")]
+    for name in topology.services:
+        timeout_s = topology.stack.failure_timeout_s(topology, name)
+        owner = owner_at(history, name, now_ns)
+        if not (owner and 0 < to_ns(timeout_s) <= _LONGEST_NS):  # the final cleanup stands in for a longer one
+            continue
+        since = Span(max(cleanups_ns, default=history.ready_ns))
+        for failure in resource_actions(history, "monitor.failed", None, resource_names(topology, [name]), since):
+            if failure.node != owner and history.ran_throughout(failure.node, Span(failure.t_ns, now_ns)):
+                due_ns = failure.t_ns + to_ns(timeout_s + quiet_s(topology))
+                yield Wait(f"the failure of {failure.resource} on {failure.node} to expire", failure.t_ns, due_ns)
+
+
+def _recurring_outages(history: History) -> Iterator[Wait]:
+    """Yield the outages that have come again since the last fault that somebody wrote, and are within their budget."""
+    records = fault_records(history)
+    is_lasting = records and records[-1].is_written and records[-1].span.end_ns == FOREVER
+    if not is_lasting or acts_by_chance(impact_at(history, history.log_end_ns)):
+        return
+    for name in history.topology.services:
+        for incident in incidents(history, name)[-1:]:
+            counted = counted_downtime(history, incident)
+            spans = [span for span in counted.spans if span.end_ns > records[-1].span.start_ns]
+            if len(spans) > 1 and counted.seconds <= budget_s(history, incident) + counted.error_s:
+                period_ns = spans[-1].start_ns - spans[-2].start_ns
+                yield Wait(f"a further outage of {name}", spans[-1].end_ns, spans[-1].end_ns + period_ns)
 
 
 def _open_limits(history: History) -> Iterator[Wait]:

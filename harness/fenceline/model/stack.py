@@ -393,6 +393,10 @@ class StackModel(Strict):
         """Return whether a node on which ``service`` failed becomes eligible again without a manual cleanup."""
         return False
 
+    def failure_timeout_s(self, topology: TopologyView, service: str) -> float:
+        """Return the seconds after which the stack forgets a failure of ``service``, or 0 if it has no such timer."""
+        return 0.0
+
     def start_attempts(self, topology: TopologyView, service: str) -> float:
         """Return how many starts of ``service`` must fail on a node before no later one can be expected to succeed."""
         # If failures expire, the first start may have come before the storage was ready.

@@ -46,7 +46,7 @@ def test_only_maintenance_of_the_whole_cluster_postpones_a_fencing(impact, verdi
     assert (
         without_standby()
         .fault(2, "maintenance", id=2, impact=impact)
-        .status(3, managed=False)
+        .status(3, maintenance=True)
         .end(100)
         .check(NAME)
         .verdict

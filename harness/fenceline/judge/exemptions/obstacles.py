@@ -22,7 +22,7 @@ UNMANAGED = Exemption(
     Kind.UNMANAGED.value,
     "The cluster need not stop an unmanaged service, or fence in maintenance mode. In a generated schedule it need "
     "not recover such a service.",
-    "The cluster's latest status shows maintenance or an unmanaged resource.",
+    "The cluster's latest status shows maintenance mode, or an unmanaged resource of this service.",
 )
 FENCING_WAITS = Exemption(
     Kind.FENCING.value,

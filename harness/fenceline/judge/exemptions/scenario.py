@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from dataclasses import replace
 
-from fenceline.impacts.survivability import affects_service, legitimate_victims
+from fenceline.impacts.survivability import affects_service, coupled_services, legitimate_victims
 from fenceline.judge.exemptions.registry import Exemption
 from fenceline.judge.timeline.causes import causes_of
 from fenceline.judge.timeline.fault_records import COMMAND, FaultRecord, fault_records, faults_during
@@ -15,6 +15,7 @@ from fenceline.judge.timeline.ownership import last_holder
 from fenceline.judge.timeline.requests import LONG_GAP_NS
 from fenceline.judge.timeline.views import back_ns
 from fenceline.model.event import Declaration, Expectation, Healing, Recovery
+from fenceline.model.impact import Impact
 from fenceline.model.verdict import ExemptionUse, Outage
 
 EXPECTED_OUTAGE = Exemption(
@@ -52,11 +53,9 @@ def expected_downtime(history: History, outage: Outage) -> list[ExemptionUse]:
     slack_ns = max(LONG_GAP_NS, to_ns(outage.plus_minus))
     claims = [(declaration.why, -FOREVER) for declaration in _declarations(history, name)[-1:]]
     # A scenario that is about a missed budget describes that defect with its steps.
-    is_defect = any(
-        declaration.invariant == "failover budget" and declaration.always for declaration in history.of(Declaration)
-    )
+    is_defect = any(each.invariant == "failover budget" and each.always for each in history.of(Declaration))
     for step in () if is_defect else history.of(Expectation):
-        if _says_down(step, name) and span.overlaps(Span(step.since_ns, step.t_ns)):
+        if _says_down(step, name) and span.touches(Span(step.begun_ns, step.t_ns)):
             claims.append((step.text, step.t_ns))
     uses = []
     for reason, said_ns in claims:
@@ -89,26 +88,43 @@ def _says_down(step: Expectation, service: str) -> bool:
 
 
 def _healed_ns(history: History, service: str, down: Span, slack_ns: int) -> int:
-    """Return when the faults behind the outage ``down`` were over. That is before its start if there were none."""
-    start_ns = down.start_ns + slack_ns
-    earlier = [record for record in fault_records(history) if record.span.start_ns <= start_ns]
-    if not fault_records(history) or (earlier and earlier[-1].begin.is_manual):
-        return _repaired_by_hand_ns(history, down)
+    """Return when the faults behind the outage ``down`` were over. That is before its start if there were none.
+
+    These are the faults that take the node or the data of the service, or are not survivable together. If there are
+    none, the outage is put down to the last thing that was done before it.
+    """
     faults = [record for record in faults_during(history, down) if record.begin.fault != COMMAND]
-    if not any(record in earlier for record in faults):
-        return -FOREVER
-    all_over_ns = max(record.span.end_ns for record in faults)
-    # A fault that is left over does not prolong the outage if it is survivable and spares the service's node.
     ends_ns = [record.span.end_ns for record in faults if _hits(history, record, service, down)]
     ends_ns += [span.end_ns for span in unsurvivable_times(history, service) if span.overlaps(down)]
-    ends_ns = ends_ns or [record.span.end_ns for record in faults if service in record.impact.disturbed]
-    over_ns = min(all_over_ns, max(ends_ns, default=FOREVER))
+    if not (ends_ns and any(record.span.start_ns <= down.start_ns + slack_ns for record in faults)):
+        return _last_action_over_ns(history, service, down, slack_ns)
+    over_ns = min(max(ends_ns), max(record.span.end_ns for record in faults))
     healing_ns = first_ns(history.of(Healing))
     if over_ns < healing_ns:
         return over_ns
     # The final healing also switches on the machines that a fencing has left off.
     switched_on = (node for recovery in history.of(Recovery) for node in recovery.switched_on)
     return max([over_ns, *(back_ns(history, node, healing_ns) for node in switched_on)])
+
+
+def _last_action_over_ns(history: History, service: str, down: Span, slack_ns: int) -> int:
+    """Return the end of the last fault or command before ``down``. An outage that follows a healing is not expected."""
+    if not fault_records(history):
+        return first_ns(history.of(Healing))
+    earlier = [record for record in fault_records(history) if record.span.start_ns <= down.start_ns + slack_ns]
+    harmful = [record for record in earlier if _may_harm(history, record, service)] or earlier
+    if not harmful:
+        return -FOREVER
+    last = harmful[-1]
+    if last.begin.fault == COMMAND:
+        return _repaired_by_hand_ns(history, down)
+    since_last = Span(last.span.start_ns + 1, down.start_ns)
+    return -FOREVER if any(record.span.end_ns in since_last for record in harmful) else last.span.end_ns
+
+
+def _may_harm(history: History, record: FaultRecord, service: str) -> bool:
+    impact, coupled = record.impact, coupled_services(history.topology, service)
+    return impact != Impact() and not (impact.affects_only_fencing or impact.concerns_only_others(coupled))
 
 
 def _repaired_by_hand_ns(history: History, down: Span) -> int:

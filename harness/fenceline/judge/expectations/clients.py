@@ -303,11 +303,13 @@ def does_not_answer(history: History, window: Expectation, service: str) -> Obse
     starts_ns = (outage.start_ns for outage in full if (outage.end_ns or FOREVER) > window.acted_ns)
     # An outage begins with the last good reply to a probe or to a write, and other probes may be under way then.
     onsets_ns = (max(ns + SLOW_NS, window.acted_ns) for ns in starts_ns)
-    reply = first(good_replies(history, service, min([latest_onset_ns(history, window, service), *onsets_ns])))
+    from_ns = min([latest_onset_ns(history, window, service), *onsets_ns])
+    reply = first(good_replies(history, service, from_ns))
     what = f"{service} not answering"
     if reply and reply.sent_ns <= window.t_ns:
         return Observation(what, reply.t_ns, f"{service} answered")
-    return Observation(what, doubt="" if serves_clients(history.topology.services[service]) else "no client probes it")
+    doubt = "" if serves_clients(history.topology.services[service]) else "no client probes it"
+    return Observation(what, doubt=doubt, from_ns=from_ns)
 
 
 def is_answering(history: History, window: Expectation, service: str, node: str | None) -> bool:

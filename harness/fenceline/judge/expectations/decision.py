@@ -41,6 +41,9 @@ def decide(history: History, expectation: Expectation) -> Outcome:
         return Outcome(Verdict.UNKNOWN, f"{seen.what}: {seen.doubt}", seen)
     taken = Span(expectation.since_ns, expectation.t_ns if seen.at_ns is None else seen.at_ns)
     if predicate.mode is not Mode.EVENTUALLY:
+        if seen.at_ns is None and seen.from_ns:
+            watched = Span(seen.from_ns, expectation.t_ns)
+            return Outcome(Verdict.PASS, f"{seen.what} (watched for {watched.seconds:.1f} s)", seen)
         if seen.at_ns is None:
             return Outcome(Verdict.PASS, f"{seen.what} (watched for {taken.seconds:.1f} s from {origin})", seen)
         is_dated = expectation.since_ns <= seen.at_ns != expectation.t_ns

@@ -38,6 +38,7 @@ class Observation:
         error_ns: It may have come true this much earlier than ``at_ns``.
         doubt: Why the evidence does not decide, if it does not.
         watch_ns: The window should stay open until then, because the log may not show the outcome yet.
+        from_ns: Since when it had to hold, if that is later than the start of the window.
     """
 
     what: str
@@ -46,6 +47,7 @@ class Observation:
     error_ns: int = 0
     doubt: str = ""
     watch_ns: int = 0
+    from_ns: int | None = None
 
     @staticmethod
     def of_first(what: str, events: Iterable[Event]) -> Observation:

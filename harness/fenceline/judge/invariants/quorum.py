@@ -176,5 +176,5 @@ def _unmanaged(history: History, held: Interval) -> Iterator[ExemptionUse]:
         services |= services_on(history.topology, str(held.key[1]))
     for record, name in product(fault_records(history), sorted(services)):
         if record.impact.is_unmanaged(name, held.node) and not record.unconfirmed:
-            for span in unmanaged_times(history) & [record.span]:
+            for span in unmanaged_times(history, name) & [record.span]:
                 yield from UNMANAGED.over(history, span, record.title, service=name, nodes=[held.node])

@@ -97,5 +97,6 @@ def _idle_nodes(history: History, ns: int) -> set[str]:
     """Return the nodes that can run nothing at ``ns``, going by their own view or by the cluster's status."""
     idle = {node for node, view in current_views(history, ns).items() if not view.quorate}
     if status := history.last(Status, None, ns):
-        idle |= {member["name"] for member in status.members if member["standby"] or not member["online"]}
+        idle |= {member["name"] for member in status.members if member["standby"] or member["maintenance"]}
+        idle |= {member["name"] for member in status.members if not member["online"]}
     return idle

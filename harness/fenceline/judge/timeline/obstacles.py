@@ -13,7 +13,9 @@ from fenceline.judge.timeline.impairment import Impairment, impairments
 from fenceline.judge.timeline.intervals import FOREVER, IntervalSet, Span
 from fenceline.judge.timeline.operations import ACTIONS, fencing_attempts, logged_operations, operations
 from fenceline.judge.timeline.ownership import last_holder, resource_intervals
+from fenceline.judge.timeline.resource_actions import may_be_among, resource_names
 from fenceline.model.event import Status
+from fenceline.model.stack import NO_QUORUM
 
 
 class Kind(StrEnum):
@@ -70,8 +72,12 @@ def observed_obstacles(history: History, service: str) -> list[Obstacle]:
     obstacles = list(_missing_machines(history, service))
     if history.has("quorum"):
         quorate = times_of(history.while_running(history.quorate()))
-        obstacles.append(Obstacle(Kind.QUORUM, "no running member had quorum", quorate.complement()))
-    obstacles.append(Obstacle(Kind.UNMANAGED, "the cluster reported it as unmanaged", unmanaged_times(history)))
+        has_votes = history.topology.stack.quorum is not NO_QUORUM
+        text = "no running member had quorum" if has_votes else "no node was ready to run it"
+        obstacles.append(Obstacle(Kind.QUORUM if has_votes else Kind.MACHINES, text, quorate.complement()))
+    obstacles.append(
+        Obstacle(Kind.UNMANAGED, "the cluster reported it as unmanaged", unmanaged_times(history, service))
+    )
     for node in history.topology.service_nodes:
         text = f"the cluster was waiting for the fencing of {node}"
         obstacles.append(Obstacle(Kind.FENCING, text, fencing_attempts(history, node)))
@@ -85,20 +91,23 @@ def _missing_machines(history: History, service: str) -> Iterator[Obstacle]:
 
 
 @once_per_run
-def unmanaged_times(history: History) -> IntervalSet:
-    """Return the times in which the latest status showed maintenance or an unmanaged resource."""
+def unmanaged_times(history: History, service: str | None = None) -> IntervalSet:
+    """Return the times in which the latest status showed maintenance mode, or an unmanaged resource of ``service``."""
     spans = []
     for status, following in pairwise([*history.of(Status), None]):
-        if status and _is_unmanaged(history, status):
+        if status and (status.data.get("maintenance") or (service and _is_unmanaged(history, status, service))):
             spans.append(Span(status.t_ns, following.t_ns if following else FOREVER))
     return IntervalSet(spans)
 
 
-def _is_unmanaged(history: History, status: Status) -> bool:
-    if status.data.get("maintenance") or any(member["maintenance"] for member in status.members):
-        return True
-    kept_stopped = history.topology.stack.kept_stopped
-    return any(not resource["managed"] and resource["name"] not in kept_stopped for resource in status.resources)
+def _is_unmanaged(history: History, status: Status, service: str) -> bool:
+    names = resource_names(history.topology, [service])
+    for resource in status.resources:
+        if resource["managed"] or resource["name"] in history.topology.stack.kept_stopped:
+            continue
+        if may_be_among(resource["name"], names) and not resource.get("agent", "").startswith("stonith"):
+            return True
+    return False
 
 
 def _held_up_starts(history: History, service: str) -> Iterator[Obstacle]:

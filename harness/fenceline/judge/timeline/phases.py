@@ -12,6 +12,7 @@ from fenceline.judge.timeline.history import History, first
 from fenceline.judge.timeline.intervals import Edge, Ended, Key, Span, to_ns
 from fenceline.judge.timeline.membership import member_losses
 from fenceline.judge.timeline.node_states import OFF
+from fenceline.judge.timeline.operations import logged_operations
 from fenceline.judge.timeline.ownership import interruptions_during, ownership_intervals
 from fenceline.judge.timeline.resource_actions import may_be_among, resource_actions, resource_names
 from fenceline.judge.timeline.resources import LEADER, resource_keys
@@ -34,6 +35,8 @@ PHASES = ("detect", "quorum", "stop", "fence", "decide", "storage", "vip", "serv
 NO_REPLY = "no reply"
 #: The only phase of a degraded period.
 DEGRADED = "degraded"
+#: The cluster begins the next start of a transition within this time.
+_PAUSE_NS = 5 * SECOND
 _START_PHASES = {"mount": "storage", "address": "vip", "listen": "service", "leader": "service"}
 
 
@@ -239,7 +242,23 @@ class Failover:
         unrelated = resource_names(topology, topology.services) - self._names
         actions = resource_actions(self.history, "start.begin", None, set(), self._span)
         related = (action for action in actions if action.resource not in unrelated)
-        return self._first(action for action in related if action.resource in self._names or action.t_ns >= noticed_ns)
+        starts = [action for action in related if action.resource in self._names or action.t_ns >= noticed_ns]
+        return self._first(
+            start for start, following in pairwise([*starts, None]) if start and self._leads_to(start, following)
+        )
+
+    def _leads_to(self, start: ResourceAction, following: ResourceAction | None) -> bool:
+        """Return whether ``start`` is the service's own, or one that the cluster did not pause after."""
+        if start.resource in self._names or following is None:
+            return True
+        for _, end in logged_operations(self.history):
+            if (
+                end
+                and (end.resource, end.on) == (start.resource, start.node)
+                and end.t_ns >= Edge.of(start).earliest_ns
+            ):
+                return following.t_ns - end.t_ns <= _PAUSE_NS
+        return True
 
     def _resource_start(self, key: Key) -> Edge | None:
         """Return the last start of ``key`` on the new owner. Earlier, failed attempts did not restore the service.

@@ -10,10 +10,7 @@ from xml.etree import ElementTree as ET
 
 from fenceline.model.topology import Topology
 from fenceline.stacks.pacemaker.elements import resource_of
-
-#: How long a node is avoided after a service with the policy "relocate" failed on it. rgmanager forgets a failure at
-#: once, whereas Pacemaker would remember it until a cleanup.
-RELOCATE_FAILURE_TIMEOUT = "60s"
+from fenceline.stacks.pacemaker.settings import RELOCATE_FAILURE_TIMEOUT
 
 
 def recovery_meta(recovery: str) -> dict[str, str]:

@@ -20,6 +20,9 @@ from fenceline.model.units import Duration, MillisecondSetting, parse_duration
 from fenceline.stacks.pacemaker.logs import BEFORE_EXIT_STATUS, LOG_FORMAT, PACEMAKER_LOG
 
 _TOKEN_COEFFICIENT_S = 0.65  # corosync.conf(5)
+#: How long a node is avoided after a service with the policy "relocate" failed on it. rgmanager forgets a failure at
+#: once, whereas Pacemaker would remember it until a cleanup.
+RELOCATE_FAILURE_TIMEOUT = "60s"
 
 
 class Dlm(Strict):
@@ -279,14 +282,17 @@ class PacemakerSettings(StackModel):
         return max([self.notice_s, self.ping.monitor + self.ping.dampen if self.ping else 0.0, *monitors_s])
 
     def clears_failures(self, topology: TopologyView, service: str) -> bool:
+        return self.runs_own_configuration or bool(self._failure_timeouts(topology, service))
+
+    def failure_timeout_s(self, topology: TopologyView, service: str) -> float:
+        return max((_seconds(value, 0.0) for value in self._failure_timeouts(topology, service)), default=0.0)
+
+    def _failure_timeouts(self, topology: TopologyView, service: str) -> list[Any]:
         settings = topology.services[service]
         resources = (resource for resource in settings.group if hasattr(resource, "extra"))
         meta_sets = (settings.meta, self.resource_defaults, *(resource.extra.meta for resource in resources))
-        return (
-            self.runs_own_configuration
-            or settings.recovery == "relocate"
-            or any("failure-timeout" in meta for meta in meta_sets)
-        )
+        values = [meta["failure-timeout"] for meta in meta_sets if "failure-timeout" in meta]
+        return [*values, RELOCATE_FAILURE_TIMEOUT] if settings.recovery == "relocate" else values
 
     def start_attempts(self, topology: TopologyView, service: str) -> float:
         usual = super().start_attempts(topology, service)
