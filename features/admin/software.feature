@@ -69,6 +69,7 @@ Feature: Stopping and starting the cluster software
   # With admin_epoch 0, the empty configuration would count as newer once the DC has added to it.
   Scenario: The configuration survives when a node without one becomes DC first
     Given the topology "web-iscsi" is up and "web" is answering
+    And an outage of "web" is expected: no node runs the cluster software
     When the cluster software of the standby is stopped and loses its configuration
     And the power of the active node is cut
     And corosync is started again on the standby

@@ -139,6 +139,7 @@ Feature: PostgreSQL streaming replication under Pacemaker
       fencing: {action: "off"}
       stack: {quorum: {wait_for_all: false}}
       """
+    And an outage of "pgsql" is expected: two of three nodes are off
     When the primary is shut down
     Then a replica is promoted within 60 seconds
     And 50 more records are acknowledged by "pgsql" within 80 seconds

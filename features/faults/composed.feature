@@ -23,6 +23,7 @@ Feature: Overlapping faults
   Scenario: The service recovers when the new node is reset right after mounting
     Given the topology "web-iscsi" is up and "web" is answering
     And 0 ms after the standby has mounted: the standby is reset
+    And an outage of "web" is expected: both nodes are down at once
     When the power of the active node is cut
     And all scheduled steps have run within 60 seconds
     And all faults are healed

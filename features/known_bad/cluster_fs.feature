@@ -100,6 +100,8 @@ Feature: Cluster file system without effective fencing
         images: {group: [{kind: filesystem, lun: images, mountpoint: /srv/images, monitor_depth: 0}]}
       """
     And the invariant "durability" is expected to be violated
+    And an outage of "guest-1" is expected: the only storage host is off
+    And an outage of "guest-2" is expected: the only storage host is off
     When 20 records have been acknowledged by "guest-1" within 30 seconds
     And the power of the storage host is cut
     And the power of all cluster nodes is cut at once

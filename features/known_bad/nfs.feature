@@ -42,6 +42,7 @@ Feature: Unsafe NFS exports
             - {kind: daemon, name: ledger, agent: "ocf:fenceline:ledger", monitor: 0s}
       """
     And the invariant "durability" is expected to be violated
+    And an outage of "ledger" is expected: the only storage host is off
     When 500 records have been acknowledged by "ledger" within 90 seconds
     And the power of the storage host is cut
     And the storage host is switched on

@@ -25,6 +25,7 @@ Feature: Durability of acknowledged writes
   @virtual @storage @fencing
   Scenario: No record is lost when the storage host and the active node lose power
     Given the topology "ledger-iscsi" is up and "ledger" is answering
+    And an outage of "ledger" is expected: the only storage host is off
     When 50 records have been acknowledged by "ledger" within 30 seconds
     And the power of the storage host is cut
     And the power of the active node is cut
