@@ -17,6 +17,7 @@ Feature: MariaDB Galera under Pacemaker
       """
       fencing: {action: "off"}
       """
+    And an outage of "mysql" is expected: no node has power
     When the power of the node "db-03" is cut
     Then 50 more records are acknowledged by "mysql" within 45 seconds
     When the power of the node "db-02" is cut
@@ -40,6 +41,7 @@ Feature: MariaDB Galera under Pacemaker
     And the invariant "no stale reads" may also be violated
     And the invariant "monotonic reads" may also be violated
     And the invariant "linearizability" may also be violated
+    And an outage of "mysql" is expected: no node has power
     When the node "db-03" is shut down
     Then 50 more records are acknowledged by "mysql" within 45 seconds
     When the power of the node "db-02" is cut

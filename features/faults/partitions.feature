@@ -23,11 +23,12 @@ Feature: Network partitions
     And nothing was taken over before the fencing
 
   # With three nodes, seed 5 isolates node1 and seed 2 isolates every node.
-  @fencing @quorum
+  # When several DCs merge, a node may stay pending (docs/reference/defects.md).
+  @fencing @quorum @known_defect
   Scenario Outline: A random partition with seed <seed> is safe
     Given the topology "web-iscsi-3" is up and "webservice" is answering
     And an outage of "webservice" is expected: a partition without a majority serves nobody
-    When the heartbeat network splits at random, seed <seed>, for 20 seconds
+    When the heartbeat network splits at random, seed <seed>, for 25 seconds
     Then the cluster has recovered within 120 seconds
     And "webservice" answers within 120 seconds
     And the file system was never mounted on two nodes

@@ -136,21 +136,29 @@ def test_long_outage_fails_if_the_service_is_required():
 
 
 @pytest.mark.integration
-def test_long_outage_does_not_fail_if_the_service_is_exempt():
-    failed = [
-        title
-        for roles, fault, title in cases(required=False)
-        if serves_clients(roles.topology.services[roles.service])
-        and liveness(roles, outage(roles, fault, 300)).verdict is Verdict.FAIL
-    ]
-    assert not failed
+def test_no_declaration_excuses_a_long_outage():
+    """In a written scenario it fails. In a generated schedule, the log shows no obstacle, so it never passes."""
+    for roles, fault, title in cases(required=False):
+        if not serves_clients(roles.topology.services[roles.service]):
+            continue
+        events = outage(roles, fault, 300)
+        assert liveness(roles, events).verdict is Verdict.FAIL, title
+        assert liveness(roles, generated(events)).verdict is Verdict.UNKNOWN, title
+
+
+def generated(events: list[Event]) -> list[Event]:
+    episode = Event(1002 * SECOND, "scenario", None, "chaos", {})
+    return [episode, *(dataclasses.replace(event, data=event.data | {"is_generated": True}) for event in events)]
 
 
 @pytest.mark.parametrize(("seconds", "verdict"), [(35, Verdict.PASS), (45, Verdict.FAIL)])
-def test_slow_fence_device_extends_the_budget_by_exactly_its_delay(seconds, verdict):
+def test_a_slow_fence_device_excuses_exactly_its_delay_in_a_generated_schedule(seconds, verdict):
     roles = ROLE_MAPS["web-iscsi"]  # the budget is 30 s, and a fencing takes five commands
     fault = fault_from_sample(roles, "fence-device-slow", "node={active} seconds=2")
-    assert liveness(roles, outage(roles, fault, seconds, fenced=fault.node)).verdict is verdict
+    events = outage(roles, fault, seconds, fenced=fault.node)
+    events += [Event(1004 * SECOND, "guest", "rs-02", "unclean", {"target": fault.node})]
+    assert liveness(roles, events).verdict is Verdict.FAIL
+    assert liveness(roles, generated(events)).verdict is verdict
 
 
 def test_impact_round_trips_through_the_log():

@@ -20,7 +20,7 @@ from fenceline.model.impact import Impact
 from fenceline.model.verdict import Verdict
 from fenceline.report.viewer.tracks import step_bars
 from fenceline.scenario.windows import Change, Check
-from tests.steps.test_fault_effects import reply
+from tests.steps.replies import reply
 
 _CHANGES = {"fault": Change.FAULT, "heal": Change.HEAL, "command": Change.COMMAND}
 RECOVERY = Check(recovered="")

@@ -10,7 +10,7 @@ def test_start_command_of_a_proxy():
     sessions = {machine: FakeSession(machine) for machine in topology.nodes}
     make_stack(topology, sessions, "secret", lambda machine: True).start_daemon("lb2", "haproxy")
     assert sessions.pop("lb2").commands == [
-        "[ -d /proc/$(cat /run/fenceline/haproxy-web.pid) ] || haproxy -D -f "
+        "[ -d /proc/$(grep -s . /run/fenceline/haproxy-web.pid || echo none) ] || haproxy -D -f "
         "/etc/haproxy/fenceline-web.cfg -p /run/fenceline/haproxy-web.pid"
     ]
     assert not any(session.commands for session in sessions.values())

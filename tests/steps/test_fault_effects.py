@@ -19,6 +19,7 @@ from fenceline.stacks.state import MemberState
 from fenceline.steps import assertions, clients, directors, interruptions
 from tests.fakes import make_cluster, make_context
 from tests.steps.colours import acted, green, red
+from tests.steps.replies import reply
 
 A, B = "the active node", "the standby"
 
@@ -36,22 +37,6 @@ def cut(context):
     )
     log.record("fault", None, "fault.injected", {"id": 1})
     return context
-
-
-def reply(context, node: str | None, kind: str = "reply") -> None:
-    context.run.log.record(
-        "client",
-        node,
-        kind,
-        {
-            "service": "web",
-            "ok": node is not None,
-            "sender": node,
-            "sent_ns": context.clock.now_ns(),
-            "status": 200,
-            "error": "refused",
-        },
-    )
 
 
 def answered(context, seconds: float):

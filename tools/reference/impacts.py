@@ -71,7 +71,8 @@ def _extra_times(roles: RoleMap, impact: Impact) -> Iterator[str]:
     if everywhere_s:
         yield f"{everywhere_s:g} s longer"
     for node in roles.topology.service_nodes:
-        if local_s := impact.delay_s([roles.service], [node]) - everywhere_s:
+        actions_s = sum(entry[3] for entry in impact.slower_actions if entry[:2] == (roles.service, node))
+        if local_s := impact.delay_s([roles.service], [node]) - everywhere_s + actions_s:
             yield f"{local_s:g} s longer on {node}"
     for seconds in sorted({seconds for _, seconds in impact.fencing_slower}):
         nodes = frozenset(node for node, extra_s in impact.fencing_slower if extra_s == seconds)
