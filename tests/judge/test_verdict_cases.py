@@ -116,3 +116,15 @@ def test_a_power_cut_ends_when_its_fenced_node_is_back():
 
 def test_the_start_of_a_fence_device_does_not_begin_the_start_of_a_service():
     assert longest_phase("duo-two-healings", "web") == ("decide", 22)
+
+
+@pytest.mark.parametrize(
+    ("title", "obstacle", "end_s"),
+    [
+        ("web-iscsi-3-chaos-by-hand-9aa365", "machines down", 26.2),
+        ("web-iscsi-chaos-by-hand-3db5bc", "unmanaged", 31.7),
+    ],
+)
+def test_the_budget_applies_as_soon_as_the_obstacle_is_seen_to_end(title, obstacle, end_s):
+    ((_, use),) = judged(title).exemptions
+    assert (use.name, round(use.end_ns / 1e9, 1)) == (obstacle, end_s)
