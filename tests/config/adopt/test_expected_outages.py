@@ -53,3 +53,10 @@ def test_a_majority_is_more_than_half_of_the_nodes():
 def test_a_cluster_that_ignores_quorum_must_serve_without_a_majority():
     topology = load_with_overrides("web-iscsi-3", [], {"stack": {"quorum": {"without_quorum": "ignore"}}}, "the test")
     assert not expected_in(titled(topology, MOST_OFF))
+
+
+@pytest.mark.parametrize("state", ["is dead", "refuses the password"])
+def test_a_fence_device_is_not_repaired_in_time_to_meet_the_budget(state):
+    topology = load_with_overrides("web-iscsi", [], {"services": {"web": {"failover_budget": "90s"}}}, "the test")
+    before_repair, _ = titled(topology, f"The fencing device of the lost node {state}").split("works again")
+    assert int(re.search(r"(\d+) seconds pass", before_repair)[1]) > 90

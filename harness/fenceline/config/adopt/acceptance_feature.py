@@ -350,7 +350,7 @@ def _active_passive_scenarios(
         )
     yield from _link_faults(topology, name)
     yield from _service_faults(topology, name, service, within, can_fail_over, capabilities)
-    yield from _fencing_faults(topology, capabilities, owner_check)
+    yield from _fencing_faults(topology, service, capabilities, owner_check)
     yield from _storage_faults(topology, name, within)
     yield from _cluster_wide_faults(topology, name, recovery_s, budget, capabilities)
     yield from _node_faults(name, within)
@@ -447,21 +447,24 @@ def _service_faults(
 
 
 def _fencing_faults(
-    topology: Topology, capabilities: frozenset[str], owner_check: tuple[str, ...]
+    topology: Topology, service: Service, capabilities: frozenset[str], owner_check: tuple[str, ...]
 ) -> Iterator[Scenario]:
     if "BMC" not in capabilities:
         return
-    for key, title, given in (
-        ("device-dead", "The fencing device of the lost node is dead", "does not answer"),
-        ("device-password", "The fencing device of the lost node refuses the password", "refuses the password"),
-        ("device-slow", "The fencing device of the lost node is slow", "is 5 seconds slow"),
+    slow_s = topology.stack.notice_s + 10
+    # An earlier repair would pass a cluster that has no other way to fence, and so waits for as long as it takes.
+    dead_s = max(slow_s, service.failover_budget + 5)
+    for key, title, given, seconds in (
+        ("device-dead", "The fencing device of the lost node is dead", "does not answer", dead_s),
+        ("device-password", "The fencing device of the lost node refuses the password", "refuses the password", dead_s),
+        ("device-slow", "The fencing device of the lost node is slow", "is 5 seconds slow", slow_s),
     ):
         yield Scenario(
             key,
             title,
             (
                 "When the power of the active node is cut",
-                f"When {math.ceil(topology.stack.notice_s + 10)} seconds pass",
+                f"When {math.ceil(seconds)} seconds pass",
                 "Then nothing was taken over before the fencing",
                 *owner_check,
                 # A repaired device may stay stopped until its failures are cleaned up.
