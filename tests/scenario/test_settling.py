@@ -203,6 +203,18 @@ def test_a_cluster_that_never_becomes_quiet_ends_after_a_bounded_time_and_is_unk
     assert judgement.verdict is Verdict.UNKNOWN and "still not quiet" in judgement.reason
 
 
+@pytest.mark.parametrize("takes_s", [118, 183, 290])
+def test_the_end_of_a_long_resync_is_followed_by_the_quiet_time(context, takes_s):
+    def report(disk, replication):
+        data = {"resource": "r", "disk": disk, "peer_disk": "UpToDate", "replication": replication}
+        context.run.log.record("guest", B, "drbd.disk", data)
+
+    report("Inconsistent", "SyncTarget")
+    context.clock.soon(takes_s, report, "UpToDate", "Established")
+    end = settled(context)
+    assert end.seconds > takes_s + quiet_s(context.cluster.topology) and not end.restless
+
+
 def test_a_cluster_that_becomes_quiet_late_is_not_restless(context):
     for ring in range(50):
         context.clock.soon(1.2 * ring, new_membership, context, ring)

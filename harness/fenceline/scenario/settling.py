@@ -35,7 +35,8 @@ def settle(cluster: Cluster, until: Until, after: str = "steps", look: Callable[
         look: Records in the log what no observer reports. It is called before each scan.
     """
     clock, start_ns = cluster.log.clock, cluster.log.clock.now_ns()
-    patience_ns = start_ns + to_ns(max(_PATIENCE_S, 3 * quiet_s(cluster.topology, after_repair=True)))
+    aftermath_ns = to_ns(3 * quiet_s(cluster.topology, after_repair=True))
+    patience_ns = first_patience_ns = start_ns + max(to_ns(_PATIENCE_S), aftermath_ns)
     waited_for: list[str] = []
     while True:
         if look is not None:
@@ -54,6 +55,9 @@ def settle(cluster: Cluster, until: Until, after: str = "steps", look: Callable[
             cluster.progress(f"before judging, waiting for {longest.description}")
         is_watching = look is not None or until is Until.FAULTS_SHOW
         clock.sleep(_pause_s(cluster, awaited, start_ns, is_watching))
+        if any(wait.since_ns < first_patience_ns and not wait.is_quiet_time for wait in awaited):
+            # The end of something slow, such as a resync, is a change too, and the cluster may react to it.
+            patience_ns = max(patience_ns, clock.now_ns() + aftermath_ns)
     if until is not Until.FAULTS_SHOW:
         is_restless = found and until is Until.END and should_be_quiet(history)
         seconds = round((clock.now_ns() - start_ns) / SECOND, 3)
