@@ -12,6 +12,7 @@ from fenceline.faults.base import ending_fields
 from fenceline.faults.samples import RoleMap, fault_from_sample, samples
 from fenceline.impacts.survivability import exemption_reason
 from fenceline.judge import History
+from fenceline.judge.timeline.fencings import fencing_events
 from fenceline.judge.timeline.impairment import impairments
 from fenceline.judge.timeline.intervals import Span
 from fenceline.model.event import Event
@@ -51,11 +52,16 @@ def catalogue(topology: Topology, service: str) -> list[AddedFault]:
 
 
 def is_survivable_addition(history: History, service: str, fault: AddedFault) -> bool:
-    """Return whether ``fault`` leaves ``service`` managed, and able to run wherever the log's own faults do."""
+    """Return whether ``fault`` leaves ``service`` managed, and able to run wherever the log's own faults do.
+
+    If it may get a node fenced, and the log shows that fencing, it may have cost that node.
+    """
     if fault.impact.unmanaged or fault.impact.unmanaged_on:
         return False
+    fenced = fault.impact.victims & {event.node for event in fencing_events(history)}
+    added = fault.impact | Impact(lost=fenced)
     for impact in {entry.impact for entry in impairments(history, Span())}:
-        before, after = (exemption_reason(history.topology, service, each) for each in (impact, impact | fault.impact))
+        before, after = (exemption_reason(history.topology, service, each) for each in (impact, impact | added))
         if after and not before:
             return False
     return True

@@ -511,6 +511,17 @@ def test_a_failure_is_awaited_until_it_has_expired_and_the_service_may_move_back
     assert not under_way(log, 10, Until.NEXT_STEP)
 
 
+@pytest.mark.xfail(
+    strict=True, reason="a failback after more than five minutes is not awaited, and may miss the budget"
+)
+def test_a_failure_that_expires_after_more_than_five_minutes_is_awaited(monkeypatch):
+    late = load_topology("web-iscsi")
+    monkeypatch.setattr(type(late.stack), "failure_timeout_s", lambda *_: 310.0)
+    log = serving(60, late).add(5, "guest", A, "monitor.failed", resource="web-daemon")
+    log.listen(5, A, False).vip(5.5, A, False).mount(6, A, False).mount(6.5, B).vip(7, B).listen(7.5, B)
+    assert f"the failure of web-daemon on {A} to expire" in under_way(log, 10)
+
+
 @pytest.mark.parametrize(("starts_s", "is_awaited"), [((5, 22), True), ((22,), False), ((1, 5, 9, 13, 22), False)])
 def test_an_outage_that_recurs_is_awaited_until_the_budget_is_used_up(starts_s, is_awaited):
     log = add_fault(base(), 0.9, "link-flap", A, disturbed=["web"])

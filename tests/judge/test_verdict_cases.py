@@ -92,6 +92,8 @@ def test_a_takeover_may_wait_while_the_fence_device_cannot_complete_a_reboot():
         ("duo-earlier-outage", r"failover budget: .*: 22\.\d+ s in total, of which 6\.\d+ s were expected"),
         ("declared-then-slow-failback", r"failover budget: .*: 21\.\d+ s in total, of which 5\.\d+ s were expected"),
         ("commands-and-a-slow-recovery", r"failover budget: .*: 20\.\d+ s, of which 4\.\d+ s were expected"),
+        ("duo-partial", r"failover budget: .*: 27\.\d+ s, of which 11\.\d+ s were expected"),
+        ("duo-chained", r"failover budget: .*: 38\.\d+ s, of which 6\.\d+ s were expected"),
     ],
 )
 def test_neither_a_declaration_nor_an_early_end_hides_the_failure(title, reason):
@@ -100,7 +102,11 @@ def test_neither_a_declaration_nor_an_early_end_hides_the_failure(title, reason)
 
 
 def test_the_maintenance_of_another_node_does_not_make_a_service_unmanaged():
-    assert judged("duo-chaos-by-hand").verdict is Verdict.UNKNOWN
+    assert judged("duo-chaos-by-hand-eac524").verdict is Verdict.UNKNOWN
+
+
+def test_the_fencing_of_an_idle_standby_does_not_excuse_a_closed_port():
+    assert judged("duo-chaos-by-hand-c87d08").verdict is Verdict.UNKNOWN
 
 
 @pytest.mark.parametrize("title", ["a-crash-in-maintenance-mode-dd347f", "keepalived-chaos-everything-ab0f3e"])

@@ -9,7 +9,7 @@ from __future__ import annotations
 from dataclasses import dataclass, replace
 
 from fenceline.core.clock import SECOND
-from fenceline.judge.exemptions.obstacles import obstacle_exemptions
+from fenceline.judge.exemptions.obstacles import FENCING_WAITS, obstacle_exemptions
 from fenceline.judge.exemptions.registry import exempt_times
 from fenceline.judge.exemptions.scenario import expected_downtime
 from fenceline.judge.exemptions.slowdowns import injected_delays, possible_delays
@@ -17,7 +17,7 @@ from fenceline.judge.timeline.fault_records import fault_records
 from fenceline.judge.timeline.history import History, first_ns, once_per_run
 from fenceline.judge.timeline.impairment import impairments
 from fenceline.judge.timeline.intervals import FOREVER, IntervalSet, Span
-from fenceline.judge.timeline.obstacles import unsurvivable_times
+from fenceline.judge.timeline.obstacles import may_wait_for_fencing, unsurvivable_times
 from fenceline.judge.timeline.outages import service_outages, total_error_s
 from fenceline.model.event import EpisodeBegin
 from fenceline.model.verdict import ExemptionUse, Incident, Outage
@@ -76,6 +76,8 @@ def _counted_part(history: History, outage: Outage) -> CountedDowntime:
     if generated := counted & generated_times(history):
         unjudged = generated & unjudged_times(history, name)
         excused = obstacle_exemptions(history, name, unjudged | (generated & injected_delays(history, name, span)))
+        if not may_wait_for_fencing(history, name, span):
+            excused = [use for use in excused if use.name != FENCING_WAITS.name]
         counted -= exempt_times(excused)
         undecided = counted & (unjudged | (generated & possible_delays(history, outage)))
     return CountedDowntime(

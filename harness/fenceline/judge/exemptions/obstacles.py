@@ -27,7 +27,8 @@ UNMANAGED = Exemption(
 FENCING_WAITS = Exemption(
     Kind.FENCING.value,
     "A fencing may be late while a fault hinders it. In a generated schedule, so may a takeover.",
-    "The cluster has decided to fence, its fencing delay has passed, and it does not consider the node fenced yet.",
+    "The cluster has decided to fence, its fencing delay has passed, and it does not consider the node fenced yet. "
+    "The service was on that node, had stopped or failed, or answered again when the fencing was over.",
 )
 START_WAITS = Exemption(
     Kind.START.value,

@@ -51,15 +51,24 @@ def expected_downtime(history: History, outage: Outage) -> list[ExemptionUse]:
     name, span = outage.service, history.span_of(outage)
     # An outage starts at the last good reply, which precedes its fault.
     slack_ns = max(LONG_GAP_NS, to_ns(outage.plus_minus))
-    claims = [(declaration.why, -FOREVER) for declaration in _declarations(history, name)[-1:]]
+    faults = [record for record in faults_during(history, span) if record.begin.fault != COMMAND]
+    claims = [
+        (declaration.why, _healed_ns(history, name, span, slack_ns, faults))
+        for declaration in _declarations(history, name)[-1:]
+    ]
     # A scenario that is about a missed budget describes that defect with its steps.
     is_defect = any(each.invariant == "failover budget" and each.always for each in history.of(Declaration))
     for step in () if is_defect else history.of(Expectation):
         if _says_down(step, name) and span.touches(Span(step.begun_ns, step.t_ns)):
-            claims.append((step.text, step.t_ns))
+            # A step describes one moment. It does not speak for later faults, or for those that the service outlived.
+            earlier = [record for record in faults if record.span.start_ns <= step.t_ns]
+            until_ns = _healed_ns(history, name, span, slack_ns, earlier)
+            if outage.end_ns is not None and until_ns > span.end_ns:
+                ends_ns = _ends_ns(history, name, span, earlier)
+                until_ns = max((ns for ns in ends_ns if step.t_ns <= ns <= span.end_ns), default=until_ns)
+            claims.append((step.text, max(until_ns, step.t_ns)))
     uses = []
-    for reason, said_ns in claims:
-        until_ns = max(_healed_ns(history, name, span, slack_ns), said_ns)
+    for reason, until_ns in claims:
         if until_ns > span.start_ns:
             uses += EXPECTED_OUTAGE.over(history, span & Span(end_ns=until_ns), reason, service=name)
     for record in faults_during(history, span):
@@ -87,15 +96,12 @@ def _says_down(step: Expectation, service: str) -> bool:
     return step.predicate in _DOWN_PREDICATES and step.arguments.get("service") == service and not is_about_one_node
 
 
-def _healed_ns(history: History, service: str, down: Span, slack_ns: int) -> int:
-    """Return when the faults behind the outage ``down`` were over. That is before its start if there were none.
+def _healed_ns(history: History, service: str, down: Span, slack_ns: int, faults: list[FaultRecord]) -> int:
+    """Return when those ``faults`` that are behind the outage ``down`` were over, or a time before its start.
 
-    These are the faults that take the node or the data of the service, or are not survivable together. If there are
-    none, the outage is put down to the last thing that was done before it.
+    If none is, the outage is put down to the last thing that was done before it.
     """
-    faults = [record for record in faults_during(history, down) if record.begin.fault != COMMAND]
-    ends_ns = [record.span.end_ns for record in faults if _hits(history, record, service, down)]
-    ends_ns += [span.end_ns for span in unsurvivable_times(history, service) if span.overlaps(down)]
+    ends_ns = _ends_ns(history, service, down, faults)
     if not (ends_ns and any(record.span.start_ns <= down.start_ns + slack_ns for record in faults)):
         return _last_action_over_ns(history, service, down, slack_ns)
     over_ns = min(max(ends_ns), max(record.span.end_ns for record in faults))
@@ -105,6 +111,12 @@ def _healed_ns(history: History, service: str, down: Span, slack_ns: int) -> int
     # The final healing also switches on the machines that a fencing has left off.
     switched_on = (node for recovery in history.of(Recovery) for node in recovery.switched_on)
     return max([over_ns, *(back_ns(history, node, healing_ns) for node in switched_on)])
+
+
+def _ends_ns(history: History, service: str, down: Span, faults: list[FaultRecord]) -> list[int]:
+    """Return the ends of the ``faults`` that take the service's node or data, and of the unsurvivable times."""
+    ends_ns = [record.span.end_ns for record in faults if _hits(history, record, service, down)]
+    return ends_ns + [span.end_ns for span in unsurvivable_times(history, service) if span.overlaps(down)]
 
 
 def _last_action_over_ns(history: History, service: str, down: Span, slack_ns: int) -> int:

@@ -10,12 +10,15 @@ from itertools import pairwise, product
 from fenceline.impacts.survivability import find_obstacle, required_services, unfenceable_nodes
 from fenceline.judge.timeline.history import History, once_per_run, times_of
 from fenceline.judge.timeline.impairment import Impairment, impairments
-from fenceline.judge.timeline.intervals import FOREVER, IntervalSet, Span
+from fenceline.judge.timeline.intervals import FOREVER, IntervalSet, Span, to_ns
 from fenceline.judge.timeline.operations import ACTIONS, fencing_attempts, logged_operations, operations
-from fenceline.judge.timeline.ownership import last_holder, resource_intervals
-from fenceline.judge.timeline.resource_actions import may_be_among, resource_names
+from fenceline.judge.timeline.ownership import interruptions_during, last_holder, resource_intervals
+from fenceline.judge.timeline.resource_actions import may_be_among, resource_actions, resource_names
 from fenceline.model.event import Status
 from fenceline.model.stack import NO_QUORUM
+
+#: Around the end of a fencing, the time in which a service answers again that has only been blocked by it.
+_THAW_BEFORE_NS, _THAW_AFTER_NS = to_ns(1.0), to_ns(10.0)
 
 
 class Kind(StrEnum):
@@ -64,6 +67,22 @@ def fencing_times(history: History, nodes: Collection[str] = ()) -> IntervalSet:
     """Return the times in which the cluster tried to fence one of ``nodes``, or by default any node."""
     nodes = nodes or history.topology.service_nodes
     return IntervalSet(span for node in nodes for span in fencing_attempts(history, node))
+
+
+def may_wait_for_fencing(history: History, service: str, down: Span) -> bool:
+    """Return whether a fencing can have prolonged the outage ``down``.
+
+    It can if the service's own node was to be fenced, or the cluster had to recover the service. A service that stayed
+    in place, and that the cluster took for healthy, was blocked by a fencing only if it returned when that was over.
+    """
+    topology, holder = history.topology, last_holder(history, service, down.start_ns)
+    names = resource_names(topology, required_services(topology, service))
+    if interruptions_during(history, service, down) or resource_actions(history, "monitor.failed", None, names, down):
+        return True
+    if down.end_ns >= history.end_ns or (holder and fencing_attempts(history, holder) & [down]):
+        return True
+    thaw = Span(down.end_ns - _THAW_AFTER_NS, down.end_ns + _THAW_BEFORE_NS)
+    return any(attempt.end_ns in thaw for attempt in fencing_times(history))
 
 
 @once_per_run
