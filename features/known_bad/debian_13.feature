@@ -23,6 +23,7 @@ Feature: Defects of Debian 13's packages
     Then "ledger" relocates to the standby within 45 seconds
 
   # The fenced node stays off, because its return would end the freeze.
+  # With the usual timeout, the freeze also fails the monitor, and the frozen node is fenced as soon as the other is back.
   @known_bad @storage @fencing
   Scenario: GFS2 stays frozen because dlm_stonith cannot load its library
     Given the topology "gfs2-iscsi" is up and "farm" is answering, with
@@ -30,6 +31,12 @@ Feature: Defects of Debian 13's packages
       guest: {release: trixie}
       fencing: {action: "off"}
       nodes: {gfs-01: {rc_local: []}, gfs-02: {rc_local: []}}
+      services:
+        farm:
+          group:
+            - {kind: filesystem, lun: shared, mountpoint: /srv/shared, monitor_depth: 10,
+               extra: {operations: {monitor: {timeout: 180s}}}}
+            - {kind: daemon, name: ledger, agent: "ocf:fenceline:ledger", deep_monitor: 5s}
       """
     And the invariant "failover budget" is expected to be violated
     When the power of the second node is cut
