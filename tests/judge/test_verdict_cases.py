@@ -134,3 +134,7 @@ def test_the_start_of_a_fence_device_does_not_begin_the_start_of_a_service():
 def test_the_budget_applies_as_soon_as_the_obstacle_is_seen_to_end(title, obstacle, end_s):
     ((_, use),) = judged(title).exemptions
     assert (use.name, round(use.end_ns / 1e9, 1)) == (obstacle, end_s)
+
+
+def test_downtime_before_a_deadline_began_does_not_make_a_failback_a_relapse():
+    assert judged("misses-a-lost-disk-aae832").verdict is Verdict.PASS

@@ -135,7 +135,7 @@ def _unless_relapsed(history: History, window: Expectation, service: str, seen: 
     end_ns = first_ns(action for action in actions if action.t_ns >= window.t_ns) - RECOVERED_AFTER_NS
     during = Span(window.earliest_ns, end_ns)
     outages = [outage for outage in _outages(history, service) if history.span_of(outage).overlaps(during)]
-    down_s = sum(outage.seconds for outage in outages)
+    down_s = sum((history.span_of(each) & Span(window.since_ns)).seconds * each.failed_share for each in outages)
     if window.seconds is None or down_s <= window.seconds or outages[-1].start_ns < (seen.at_ns or 0):
         return seen
     detail = f"it answered at {history.at(seen.at_ns or 0)}, but went down again, for {down_s:.1f} s in all"
