@@ -203,7 +203,8 @@ def _faults(history: History) -> Iterator[Wait]:
         timeouts_s = [stack.detection_s + topology.fencing.max_delay_s]
         if record.span.end_ns == FOREVER or record.begin.fault == COMMAND:
             timeouts_s += [stack.monitor_s(topology, name) for name in topology.services]
-            timeouts_s += [stack.remote_timeout_s] if impact.unreachable_remotes else []
+            if impact.unreachable_remotes:
+                timeouts_s.append(stack.remote_timeout_s)
         due_ns = since_ns + to_ns(max(timeouts_s) + impact.io_timeout_s + FIRST_ACTION_S)
         due_ns = min(due_ns, max(_reacted_ns(history, record), since_ns) + _VISIBLE_NS)
         if record.span.end_ns == FOREVER and acts_by_chance(impact):

@@ -134,7 +134,8 @@ class GateChecker:
         for gate in gates:
             key = without_repetition(report.nodeid), gate
             self._times[key] += [time] if time else []
-            self._counted[key] += [counted] if counted else []
+            if counted:
+                self._counted[key].append(counted)
             self._unmeasured[key] += time is None
 
     @pytest.hookimpl(wrapper=True)
