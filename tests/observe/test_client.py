@@ -198,7 +198,13 @@ def test_an_expensive_service_is_not_flooded_while_down(simulation, connected, a
 
 @pytest.mark.parametrize(
     ("event_kind", "action", "wanted"),
-    [("tick", None, 5), ("bmc.request", "status", 5), ("power.off", None, 125), ("bmc.request", "off", 125)],
+    [
+        ("tick", None, 5),
+        ("arp.sent", None, 5),
+        ("bmc.request", "status", 5),
+        ("power.off", None, 125),
+        ("bmc.request", "off", 125),
+    ],
 )
 def test_virtual_time_probes_less_while_idle(simulation, monkeypatch, event_kind, action, wanted):
     monkeypatch.setattr(type(simulation.clock), "is_repeatable", True)

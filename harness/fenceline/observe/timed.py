@@ -15,6 +15,7 @@ ROUTINE_KINDS = frozenset(
         "reply.endpoint",
         "append",
         "arp",
+        "arp.sent",
         "write",
         "tick",
         "log",
