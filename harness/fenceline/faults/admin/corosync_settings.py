@@ -26,6 +26,9 @@ FAMILY = ("Administration, corosync.conf", "inside the guests, with corosync-cfg
 _CONF = "/etc/corosync/corosync.conf"
 _RELOAD_TIMEOUT_S = 20.0
 _CONSENSUS_FACTOR = 1.2  # Corosync's default consensus is this many tokens
+#: One reload may divide the token timeout by this. knet pings every quarter of that timeout, and takes a link down if
+#: its last reply is older than half of the new one. From 8 s to 1 s at once, both nodes lose each other.
+_SAFE_SHORTENING = 1.5
 
 
 def _corosync_conf(cluster: ClusterHandle, changes: Mapping[str, str]) -> str:
@@ -120,7 +123,17 @@ class CorosyncReload(OnCluster):
     def heal(self, cluster: ClusterHandle) -> None:
         for node in self.healed_inside(cluster.topology):
             cluster.session(node).wait(cluster.boot_deadline)
+        if self.key == "totem.token":
+            self._shorten_token(cluster)
         self._reload(cluster, _corosync_conf(cluster, {}))
+
+    def _shorten_token(self, cluster: ClusterHandle) -> None:
+        """Bring the token timeout close to the topology's, in steps that the membership survives."""
+        token_s = int(self.value) / 1000
+        while token_s > _SAFE_SHORTENING * cluster.topology.stack.token:
+            token_s /= _SAFE_SHORTENING
+            self._reload(cluster, _corosync_conf(cluster, {self.key: f"{token_s * 1000:.0f}"}))
+            cluster.clock.sleep(token_s / 2)  # until the timers of the longer timeout have run out
 
     def confirm_healed(self, cluster: ClusterHandle) -> dict[str, Any]:
         original = _corosync_conf(cluster, {}).strip()
