@@ -8,6 +8,7 @@ import yaml
 from fenceline.config.adopt.project_builder import make_project
 from fenceline.config.formats.source import Source
 from fenceline.config.source.input_files import classify_sources
+from fenceline.core.errors import FencelineError
 from fenceline.model.verdict import Judgement, Verdict
 from tests.config.supplied import CLUSTERS, MISTAKES
 
@@ -190,6 +191,34 @@ def test_patroni_keeps_its_own_settings_and_name():
     project = adopt(CLUSTERS["patroni"])
     document = yaml.safe_load(project.files["adopted/nodes/alpha/files/etc/patroni/config.yml"][0])
     assert (project.topology.name, document["scope"], document["bootstrap"]["dcs"]["ttl"]) == ("demo", "demo", 20)
+
+
+def patroni_with(settings):
+    return adopt({"patroni.yml": f"scope: demo\nname: alpha\nbootstrap:\n  dcs:\n    {settings}\npostgresql: {{}}\n"})
+
+
+@pytest.mark.parametrize(
+    ("settings", "field", "expected"),
+    [
+        ('ttl: "45"', "ttl", 45),
+        ("ttl: 45.0", "ttl", 45),
+        ("loop_wait: '4'", "loop_wait", 4),
+        ('synchronous_mode: "off"', "synchronous_mode", "off"),
+        ('synchronous_mode: "False"', "synchronous_mode", "off"),
+        ('synchronous_mode: "On"', "synchronous_mode", "on"),
+        ("synchronous_mode: quorum", "synchronous_mode", "on"),
+        ('{synchronous_mode: yes, synchronous_mode_strict: "false"}', "synchronous_mode", "on"),
+        ('failsafe_mode: "no"', "failsafe_mode", False),
+    ],
+)
+def test_a_quoted_setting_means_what_it_means_to_patroni(settings, field, expected):
+    assert getattr(patroni_with(settings).topology.stack, field) == expected
+
+
+@pytest.mark.parametrize("value", ["45s", "", "[45]", ".inf"])
+def test_a_timeout_that_patroni_cannot_read_is_refused(value):
+    with pytest.raises(FencelineError, match=r"patroni\.yml:5: Patroni cannot read this ttl: give whole seconds"):
+        patroni_with(f"ttl: {value}")
 
 
 @pytest.mark.parametrize(

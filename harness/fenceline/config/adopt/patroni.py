@@ -18,7 +18,14 @@ from fenceline.config.adopt.software.recipe import ASYNCHRONOUS_RPO, SITE_SETTIN
 from fenceline.config.convert.members import Members
 from fenceline.config.convert.validation import validate_topology
 from fenceline.config.formats.names import identifier
-from fenceline.config.formats.patroni import dynamic_settings, parse_patroni, patroni_timeout_s, section
+from fenceline.config.formats.patroni import (
+    dynamic_settings,
+    is_on,
+    is_synchronous,
+    parse_patroni,
+    patroni_timeout_s,
+    section,
+)
 from fenceline.config.source.failover_budget import failover_budget
 from fenceline.config.source.input_files import InputFile
 from fenceline.config.source.source_config import SourceConfig
@@ -58,7 +65,7 @@ def adopt_patroni(
     names, documents = list(files), [parse_patroni(file.source) for file in files.values()]
     spare = (each for number in range(len(names) + 1, 10) if (each := f"member-{number}") not in names)
     machines = [*names, *(next(spare) for _ in range(_MIN_MEMBERS - len(names)))]
-    limits, dynamic = failover_budget(config, budget), dynamic_settings(documents[0])
+    limits = failover_budget(config, budget)
     stack = _stack(documents[0])
     guarantees = {"off": {"rpo": ASYNCHRONOUS_RPO}, "on": {"rpo": "0s"}, "strict": {"write_quorum": 2}}
     raw = {
@@ -98,7 +105,7 @@ def adopt_patroni(
     if len(names) < len(machines):
         added = ", ".join(machines[len(names) :])
         installation.not_tested.append(f"a cluster without {added}, which is not in the input and was added")
-    is_async = not dynamic.get("synchronous_mode")
+    is_async = not is_synchronous(documents[0])
     questions = [(config.patroni[0].name, "How much may a failover lose?", f"an RPO of {ASYNCHRONOUS_RPO}")] * is_async
     return Adoption(raw, installation, limits, questions)
 
@@ -106,20 +113,20 @@ def adopt_patroni(
 def _can_rewind(document: dict[str, Any]) -> bool:
     """Return whether the real database has checksums or ``wal_log_hints``, which Patroni switches on by default."""
     hints = section(dynamic_settings(document), "postgresql", "parameters").get("wal_log_hints", True)
-    return hints not in (False, "off") or "data-checksums" in str(section(document, "bootstrap").get("initdb"))
+    return is_on(hints) or "data-checksums" in str(section(document, "bootstrap").get("initdb"))
 
 
 def _stack(document: dict[str, Any]) -> dict[str, Any]:
     dynamic, watchdog = dynamic_settings(document), section(document, "watchdog")
-    mode = "strict" if dynamic.get("synchronous_mode_strict") else "on"
+    mode = "strict" if is_on(dynamic.get("synchronous_mode_strict")) else "on"
     folder = "/".join(filter(None, (str(document.get("namespace", "service")).strip("/"), str(document.get("scope")))))
     return {
         "kind": "patroni",
         "config": CONFIG,
         **{key: format_duration(patroni_timeout_s(document, key)) for key in ("ttl", "loop_wait", "retry_timeout")},
         "watchdog": watchdog["mode"] if watchdog.get("mode") in ("required", "automatic") else "off",
-        "synchronous_mode": mode if dynamic.get("synchronous_mode") else "off",
-        "failsafe_mode": bool(dynamic.get("failsafe_mode")),
+        "synchronous_mode": mode if is_synchronous(document) else "off",
+        "failsafe_mode": is_on(dynamic.get("failsafe_mode")),
         "members_key": f"/{folder}/members/",
         "etcd_api": 2 if "etcd" in document and "etcd3" not in document else 3,
     }

@@ -24,7 +24,7 @@ def parse_patroni(source: Source) -> dict[str, Any]:
     """Return the settings in ``source``.
 
     Raises:
-        FencelineError: If it is not a YAML mapping.
+        FencelineError: If it is not a YAML mapping, or a timeout is no number.
     """
     try:
         document = parse_foreign_yaml(source.text)
@@ -34,6 +34,13 @@ def parse_patroni(source: Source) -> dict[str, Any]:
         raise FencelineError(f"{location}: {getattr(error, 'problem', error)}: correct the YAML") from error
     if not isinstance(document, dict):
         raise FencelineError(f"{source.name} is not a YAML mapping: give Patroni's file as it is on a node")
+    for key in _TIMEOUTS_S:
+        try:
+            patroni_timeout_s(document, key)
+        except (TypeError, ValueError, OverflowError) as error:
+            lines = (number for number, line in enumerate(source.text.splitlines(), 1) if f"{key}:" in line)
+            problem = f"Patroni cannot read this {key}: give whole seconds, without a unit"
+            raise FencelineError(f"{source.at(next(lines, 0))}: {problem}") from error
     return document
 
 
@@ -50,9 +57,21 @@ def dynamic_settings(document: dict[str, Any]) -> dict[str, Any]:
 
 
 def patroni_timeout_s(document: dict[str, Any], key: str) -> float:
-    """Return ``ttl``, ``loop_wait`` or ``retry_timeout``."""
-    (default, least), value = _TIMEOUTS_S[key], dynamic_settings(document).get(key)
-    return float(min(max(value, least), _MAX_TIMEOUT_S) if isinstance(value, int) else default)
+    """Return ``ttl``, ``loop_wait`` or ``retry_timeout``. Patroni converts them with ``int``, so they may be quoted."""
+    default, least = _TIMEOUTS_S[key]
+    seconds = int(dynamic_settings(document).get(key, default))
+    return float(min(max(seconds, least), _MAX_TIMEOUT_S))
+
+
+def is_on(value: object) -> bool:
+    """Return whether ``value`` switches a setting on, as Patroni's ``parse_bool`` decides. It may be quoted."""
+    return str(value).lower() in ("on", "true", "yes", "1")
+
+
+def is_synchronous(document: dict[str, Any]) -> bool:
+    """Return whether ``synchronous_mode`` is on, or is ``quorum``."""
+    mode = dynamic_settings(document).get("synchronous_mode")
+    return is_on(mode) or str(mode).lower() == "quorum"
 
 
 def superuser(document: dict[str, Any]) -> tuple[dict[str, Any], str]:
@@ -60,7 +79,7 @@ def superuser(document: dict[str, Any]) -> tuple[dict[str, Any], str]:
     account = section(document, "postgresql", "authentication", "superuser")
     parameters = section(dynamic_settings(document), "postgresql", "parameters")
     parameters = parameters | section(document, "postgresql", "parameters")
-    has_tls = str(parameters.get("ssl")).lower() in ("on", "true")
+    has_tls = is_on(parameters.get("ssl"))
     return {"user": str(account.get("username", "postgres")), "tls": has_tls}, str(account.get("password") or "")
 
 
