@@ -203,6 +203,22 @@ def test_a_cluster_that_never_becomes_quiet_ends_after_a_bounded_time_and_is_unk
     assert judgement.verdict is Verdict.UNKNOWN and "still not quiet" in judgement.reason
 
 
+@pytest.mark.xfail(strict=True, reason="the wait ends after two minutes: UNKNOWN, where a longer one would give FAIL")
+def test_a_rare_outage_that_keeps_recurring_is_awaited_until_the_budget_is_used_up(context):
+    log, budget_s = context.run.log, context.cluster.topology.services["web"].failover_budget
+    with answered_client(context, A) as client:
+        begin = {"id": 1, "fault": "link-flap", "targets": [A], "params": {}, "impact": {"ineligible": [A]}}
+        log.record("fault", None, "fault.begin", begin)
+        log.record("fault", None, "fault.injected", {"id": 1})
+        for start_s in range(1, 600, 30):
+            context.clock.soon(start_s, setattr, client, "node", None)
+            context.clock.soon(start_s + budget_s / 8, setattr, client, "node", A)
+        context.clock.sleep(40)
+        end = settled(context)
+    assert "a further outage of web" in end.waited_for
+    assert not end.restless
+
+
 @pytest.mark.parametrize("takes_s", [118, 183, 290])
 def test_the_end_of_a_long_resync_is_followed_by_the_quiet_time(context, takes_s):
     def report(disk, replication):
