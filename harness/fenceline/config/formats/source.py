@@ -6,6 +6,7 @@ import re
 from collections.abc import Iterable, Iterator, Sequence
 from contextlib import contextmanager
 from dataclasses import dataclass
+from functools import lru_cache
 from pathlib import PurePosixPath
 
 from fenceline.config.formats.limits import MAX_FILE_BYTES, MAX_LINES, MIB, Allowance, InputLimitError
@@ -47,9 +48,19 @@ class Source:
         """Return the location of ``line``."""
         return Location(self.name, line)
 
+    @property
+    def lines(self) -> Sequence[str]:
+        """The lines of the text, without their ends."""
+        return _split_lines(self.text)
+
     def line_of(self, offset: int) -> int:
         """Return the number (from 1) of the line that contains the character at ``offset``."""
         return self.text.count("\n", 0, offset) + 1
+
+
+@lru_cache(maxsize=64)
+def _split_lines(text: str) -> tuple[str, ...]:
+    return tuple(text.splitlines())
 
 
 @dataclass(frozen=True, slots=True)
@@ -61,7 +72,7 @@ class JoinedSource(Source):
     def at(self, line: int) -> Location:
         """Return the location of ``line`` in the part that it came from."""
         for part in self.parts:
-            count = len(part.text.splitlines())
+            count = len(part.lines)
             if line <= count or part is self.parts[-1]:
                 return part.at(line)
             line -= count

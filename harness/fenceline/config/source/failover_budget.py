@@ -188,17 +188,16 @@ def _slowest_restart(config: SourceConfig, durations: Durations) -> BudgetTerm:
     if not has_cib(config):
         return BudgetTerm("", 0.0)
     start_times, prerequisites = _start_graph(config, durations)
+    dependents: dict[str, set[str]] = {}
+    for dependent, required in prerequisites.items():
+        for name in required:
+            dependents.setdefault(name, set()).add(dependent)
 
     def chain_s(resource_id: str, seen: frozenset[str]) -> float:
-        return start_times.get(resource_id, 0.0) + max(
-            (
-                chain_s(dependent, seen | {dependent})
-                for dependent, required in prerequisites.items()
-                if resource_id in required and dependent not in seen
-            ),
-            default=0.0,
-        )
+        later = dependents.get(resource_id, set()) - seen
+        return start_times.get(resource_id, 0.0) + max((chain_s(each, seen | {each}) for each in later), default=0.0)
 
+    waits_s = _transition_delay(config).seconds + _nfs_grace(config, durations).seconds
     terms = []
     for resource in config.cib.resources:
         intervals = [op.interval for op in resource.ops("monitor") if 0 < op.interval <= MAX_MONITOR_INTERVAL_S]
@@ -208,7 +207,6 @@ def _slowest_restart(config: SourceConfig, durations: Durations) -> BudgetTerm:
             promote_s = start_s if config.cib.is_promotable(top_level_id) else 0.0
             stop_s = sum(map(durations.stop_s, config.cib.primitives_in[top_level_id]))
             restart_s = stop_s + max(start_s, chain_s(top_level_id, frozenset({top_level_id}))) + promote_s
-            waits_s = _transition_delay(config).seconds + _nfs_grace(config, durations).seconds
             terms.append(
                 BudgetTerm(
                     f"detecting the failure of {resource.id} and restarting it",

@@ -60,18 +60,14 @@ def location_scores(
     """
     cib = config.require_cib
     totals: dict[str, int] = {}
-    for constraint in cib.constraints("rsc_location"):
-        if (
-            cib.location_targets(constraint) & names
-            and (with_leftovers or not is_leftover(constraint))
-            and (promoted or not is_for_promoted_role(constraint))
-        ):
+    for constraint in cib.locations_of(names):
+        if (with_leftovers or not is_leftover(constraint)) and (promoted or not is_for_promoted_role(constraint)):
             for node, score in _node_scores(cib, constraint):
                 totals[node] = max(-INFINITY, min(INFINITY, totals.get(node, 0) + score))
     exclusive_nodes = {
         node
-        for constraint in cib.constraints("rsc_location")
-        if constraint.get("resource-discovery") == "exclusive" and cib.location_targets(constraint) & names
+        for constraint in cib.locations_of(names)
+        if constraint.get("resource-discovery") == "exclusive"
         for node, _ in _node_scores(cib, constraint)
     }
     return totals | dict.fromkeys(set(config.members) - exclusive_nodes if exclusive_nodes else (), -INFINITY)

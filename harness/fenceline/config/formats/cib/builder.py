@@ -5,6 +5,7 @@ from __future__ import annotations
 import re
 import shlex
 from collections.abc import Iterable, Sequence
+from itertools import takewhile
 
 from fenceline.config.formats.source import Source
 from fenceline.config.formats.xml_tree import Element
@@ -37,6 +38,7 @@ class CibBuilder:
 
     def __init__(self) -> None:
         self.root = Element("configuration", {}, 1)
+        self._resources: dict[str, Element] = {}  # by id, as of the last ``find``
 
     def section(self, tag: str) -> Element:
         """Return the section ``tag``, creating it if necessary."""
@@ -45,18 +47,22 @@ class CibBuilder:
 
     def find(self, name: str) -> Element | None:
         """Return the primitive, group or clone with the id ``name``."""
-        return next((element for element in self.section("resources").walk() if element.get("id") == name), None)
+        newest_first = reversed(self.section("resources").children)
+        added = list(takewhile(lambda each: self._resources.get(each.get("id")) is not each, newest_first))
+        for resource in reversed(added):
+            for element in resource.walk():
+                self._resources.setdefault(element.get("id"), element)
+        return self._resources.get(name)
 
     def wrap(self, names: Sequence[str], tag: str, name: str, line: int) -> Element | None:
         """Move the resources ``names`` into a new ``tag`` element (a group or clone). Return None if any is missing."""
         resources = self.section("resources")
-        inner = [element for name in names for element in resources.children if element.get("id") == name]
+        named = [element for element in resources.children if element.attributes.get("id") in names]
+        inner = [element for name in names for element in named if element.get("id") == name]
         if len(inner) != len(names) or not inner:
             return None
         outer = Element(tag, {"id": name}, line, inner)
-        resources.children = [
-            element for element in resources.children if not any(element is member for member in inner)
-        ]
+        resources.children = [element for element in resources.children if element.attributes.get("id") not in names]
         resources.children.append(outer)
         return outer
 
@@ -189,8 +195,8 @@ def split_statement(source: Source, start_line: int, text: str) -> list[str]:
     """
     located: list[str] = []
     try:
-        for number, line in enumerate(source.text.splitlines()[start_line - 1 :], start_line):
-            stripped = line.rstrip()
+        for number in range(start_line, len(source.lines) + 1):
+            stripped = source.lines[number - 1].rstrip()
             is_continued = stripped.endswith("\\")
             located += (Word(word, number) for word in shlex.split(stripped[:-1] if is_continued else stripped))
             if not is_continued:

@@ -8,7 +8,7 @@ from __future__ import annotations
 import contextlib
 import functools
 import re
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import dataclass, field
 
 from fenceline.config.formats.cib.pacemaker_2 import upgrade_to_pacemaker_2
@@ -240,12 +240,12 @@ class Cib:
         """All primitives in file order, including fence devices."""
         return [self._primitive(element, parents) for element, parents in self._walk(self._section("resources"), ())]
 
-    @property
+    @functools.cached_property
     def devices(self) -> list[Primitive]:
         """The fence devices."""
         return [primitive for primitive in self.primitives if primitive.kind == "stonith"]
 
-    @property
+    @functools.cached_property
     def resources(self) -> list[Primitive]:
         """All primitives except the fence devices."""
         # A primitive without a class refers to a missing template, and cannot run.
@@ -302,6 +302,19 @@ class Cib:
                     if re.search(pattern, name)
                 ]
         return {resource_id for name in named if name for resource_id in self.tags.get(name, [name])}
+
+    def locations_of(self, names: Iterable[str]) -> list[Element]:
+        """Return the location constraints that apply to one of the ids ``names``, in file order."""
+        by_position = {position: each for name in names for position, each in self._locations.get(name, ())}
+        return [by_position[position] for position in sorted(by_position)]
+
+    @functools.cached_property
+    def _locations(self) -> dict[str, list[tuple[int, Element]]]:
+        by_id: dict[str, list[tuple[int, Element]]] = {}
+        for position, constraint in enumerate(self.constraints("rsc_location")):
+            for name in self.location_targets(constraint):
+                by_id.setdefault(name, []).append((position, constraint))
+        return by_id
 
     @functools.cached_property
     def constrained_ids(self) -> frozenset[str]:

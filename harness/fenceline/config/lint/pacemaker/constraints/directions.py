@@ -11,7 +11,8 @@ from collections.abc import Iterator
 from fenceline.config.formats.cib.values import INFINITY, PROMOTED_ROLES, UNPROMOTED_ROLES, is_true, score_or_zero
 from fenceline.config.lint.diagnostic import SHOWN_BY_MOVE, SHOWN_BY_TAKEOVER, Diagnostic, cib_rule, diagnostic_at
 from fenceline.config.lint.pacemaker.constraints.dependencies import ANY_ROLE, is_node_local, is_storage
-from fenceline.config.lint.pacemaker.constraints.prerequisites import dependencies, is_mandatory_order
+from fenceline.config.lint.pacemaker.constraints.needed_resources import dependencies
+from fenceline.config.lint.pacemaker.constraints.prerequisites import is_mandatory_order
 from fenceline.config.source.source_config import CibConfig
 
 

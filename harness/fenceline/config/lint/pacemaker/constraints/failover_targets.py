@@ -84,9 +84,7 @@ def check_failover_targets(config: CibConfig, _budget: float) -> Iterator[Diagno
     for unit in (candidate for candidate in units if candidate not in displaceable):
         names = {unit, *(member.id for member in cib.primitives_in[unit])}
         nodes = allowed_nodes(config, names, promoted=True)
-        constraints = [
-            constraint for constraint in cib.constraints("rsc_location") if cib.location_targets(constraint) & names
-        ]
+        constraints = cib.locations_of(names)
         if any(map(is_leftover, constraints)):
             continue
         if not nodes and not cib.remotes:

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from fenceline.config.formats.cib.values import INFINITY, is_true, score_or_zero
+from fenceline.config.formats.cib.view import Cib, Primitive
 from fenceline.config.lint.diagnostic import SHOWN_BY_TAKEOVER, Diagnostic, cib_rule, diagnostic_at
 from fenceline.config.source.agent_catalog import STORAGE_AGENTS
 from fenceline.config.source.source_config import CibConfig
@@ -40,14 +41,7 @@ def check_constraints_within_group(config: CibConfig, _budget: float) -> Iterato
     for constraint in cib.constraints("rsc_colocation", "rsc_order"):
         is_order = constraint.tag == "rsc_order"
         dependent, primary = (constraint.get(key) for key in (("then", "first") if is_order else ("rsc", "with-rsc")))
-        group = next(
-            (
-                members
-                for name, members in cib.primitives_in.items()
-                if name not in cib.clones and {dependent, primary} <= {resource.id for resource in members}
-            ),
-            None,
-        )
+        group = _common_group(cib, dependent, primary)
         container = next(
             (
                 name
@@ -90,3 +84,13 @@ def check_constraints_within_group(config: CibConfig, _budget: float) -> Iterato
                     f"{names[max(names.index(dependent), names.index(primary))]} never starts"
                 ),
             )
+
+
+def _common_group(cib: Cib, first: str, second: str) -> list[Primitive] | None:
+    """Return the members of the group that has both primitives. A primitive is its own smallest group."""
+    for primitive in cib.primitives_in.get(first, [])[:1]:
+        for name in (primitive.id, *(parent.get("id") for parent in primitive.parents)):
+            members = cib.primitives_in[name]
+            if name not in cib.clones and {first, second} <= {member.id for member in members}:
+                return members
+    return None

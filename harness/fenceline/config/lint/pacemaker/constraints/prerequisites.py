@@ -1,7 +1,6 @@
-"""Dependencies between resources, and rules for constraints and groups that ignore them.
+"""Rules for constraints and groups that ignore what a resource needs.
 
-The dependencies are derived from paths and devices, not from the constraints. A *unit* is a top-level resource: a
-group, a clone or a standalone primitive.
+A *unit* is a top-level resource: a group, a clone or a standalone primitive.
 """
 
 from __future__ import annotations
@@ -11,10 +10,10 @@ from collections.abc import Iterator
 
 from fenceline.config.formats.cib.values import INFINITY, PROMOTED_ROLES, score_or_zero
 from fenceline.config.formats.cib.view import Cib, Primitive
-from fenceline.config.formats.lvm_paths import parse_lvm_path
 from fenceline.config.formats.xml_tree import Element
 from fenceline.config.lint.diagnostic import SHOWN_BY_TAKEOVER, Diagnostic, cib_rule, diagnostic_at
-from fenceline.config.source.agent_catalog import ADDRESS_AGENTS, CLUSTER_FILESYSTEMS, STORAGE_AGENTS
+from fenceline.config.lint.pacemaker.constraints.needed_resources import dependencies
+from fenceline.config.source.agent_catalog import ADDRESS_AGENTS, STORAGE_AGENTS
 from fenceline.config.source.source_config import CibConfig
 
 #: Agents that need no file system, or that only help to provide one.
@@ -42,101 +41,11 @@ HELPER_AGENTS = (
     "anything",
 )
 _CONSTRAINTS_REFERENCE = "Pacemaker Explained, constraints: order and colocation"
-#: {agent: (its parameter, the agent that must start first, that agent's parameter with the same value)}
-_PREREQUISITES = {
-    "iSCSILogicalUnit": ("target_iqn", "iSCSITarget", "iqn"),
-    "IPsrcaddr": ("ipaddress", "IPaddr2", "ip"),
-    "Route": ("source", "IPaddr2", "ip"),
-    "named": ("monitor_ip", "IPaddr2", "ip"),  # Its start waits for an answer at that address.
-}
 
 
 def is_mandatory_order(order: Element) -> bool:
     """Return whether an order constraint is mandatory. The old syntax makes it optional with a score of 0."""
     return order.get("kind", "Mandatory").lower() == "mandatory" and order.get("score", "INFINITY") != "0"
-
-
-def mount_point(resource: Primitive) -> str:
-    """Return the directory on which a resource mounts a file system, or "" if it mounts none.
-
-    A ZFS pool is assumed to use its default mount point, ``/<pool>``.
-    """
-    pool = resource.value("pool") if resource.type == "ZFS" else ""
-    directory = resource.value("directory") if resource.type == "Filesystem" else f"/{pool}" if pool else ""
-    return directory.rstrip("/")
-
-
-def dependencies(cib: Cib) -> Iterator[tuple[Primitive, Primitive]]:
-    """Yield (resource, prerequisite) pairs. The prerequisite must run first, on the same node."""
-    # Mount points of one letter, such as /a, are ignored.
-    mounts = [resource for resource in cib.resources if len(mount_point(resource)) > 2]
-    for resource in cib.resources:
-        if resource.type in ("Filesystem", "iSCSILogicalUnit", "crypt"):
-            yield from ((resource, prerequisite) for prerequisite in _device_providers(cib, resource))
-        yield from ((resource, prerequisite) for prerequisite in _lock_managers(cib, resource))
-        parameter, prerequisite_type, prerequisite_parameter = _PREREQUISITES.get(resource.type, ("", "", ""))
-        if parameter and (shared_value := resource.value(parameter)):
-            yield from (
-                (resource, prerequisite)
-                for prerequisite in cib.resources
-                if prerequisite.type == prerequisite_type and prerequisite.value(prerequisite_parameter) == shared_value
-            )
-        values = [value for name, (value, _) in resource.parameters.items() if name != "device"]
-        for prerequisite in mounts:
-            # A file system depends only on a mount above its own directory. Other resources also use the mount itself.
-            path_end = "/" if resource.type == "Filesystem" else r"(?![\w.-])"
-            pattern = rf"(?<![\w/.-]){re.escape(mount_point(prerequisite))}{path_end}"
-            if prerequisite is not resource and any(re.search(pattern, text) for text in values):
-                yield resource, prerequisite
-
-
-def _lock_managers(cib: Cib, resource: Primitive) -> list[Primitive]:
-    """Return the lock manager that a resource needs: DLM for a cluster file system, lvmlockd for a shared volume."""
-    agent = {"lvmlockd": "controld", "clvm": "controld", "o2cb": "controld"}.get(resource.type, "")
-    if resource.value("vg_access_mode") == "lvmlockd":
-        agent = "lvmlockd"
-    elif resource.type == "Filesystem" and resource.value("fstype") in CLUSTER_FILESYSTEMS:
-        agent = "controld"
-    return [other for other in cib.resources if other.type == agent][:1]
-
-
-def _device_providers(cib: Cib, consumer: Primitive) -> list[Primitive]:
-    """Return the resource that provides the device of a file system, an iSCSI LUN or an encrypted volume.
-
-    The provider is a volume group, a DRBD resource, a RAID array or a crypt resource. The list has at most one item.
-    """
-    device = consumer.value("device") or consumer.value("path") or consumer.value("encrypted_dev")
-    if not device.startswith("/dev/"):
-        return []
-    providers = [
-        resource
-        for resource in cib.resources
-        if resource is not consumer
-        and device
-        in (resource.value("md_dev"), resource.value("raiddev"), f"/dev/mapper/{resource.value('crypt_dev')}")
-    ]
-    if providers:
-        return providers[:1]
-    group, volume = parse_lvm_path(device)
-    groups = [
-        resource
-        for resource in cib.resources
-        if group
-        and resource.type in ("LVM", "LVM-activate")
-        and group == (resource.value("vgname") or resource.value("volgrpname"))
-    ]
-    volumes = [resource for resource in groups if resource.value("lvname") == volume]
-    if device.startswith("/dev/drbd"):
-        drbd_resources = [
-            resource for resource in cib.resources if resource.agent == "ocf:linbit:drbd" and resource.clone is not None
-        ]
-        by_resource = re.match(r"/dev/drbd/by-res/([^/]+)", device)
-        if by_resource:
-            drbd_resources = [
-                resource for resource in drbd_resources if resource.value("drbd_resource") == by_resource[1]
-            ]
-        return drbd_resources if len(drbd_resources) == 1 else []
-    return volumes[:1] or groups[:1]
 
 
 def is_constrained_to(cib: Cib, tag: str, start: str, target: str) -> bool:
@@ -193,16 +102,9 @@ def check_group_order(config: CibConfig, _budget: float) -> Iterator[Diagnostic]
     # One late prerequisite is one diagnostic, however many resources need it.
     late_prerequisites: dict[str, list[Primitive]] = {}
     for dependent_id, prerequisite_id in dict.fromkeys((resource.id, needed.id) for resource, needed in pairs):
-        unit = next(
-            (
-                members
-                for members in cib.primitives_in.values()
-                if {dependent_id, prerequisite_id} <= {member.id for member in members}
-            ),
-            [],
-        )
+        unit = cib.primitives_in[cib.top_level_id_of(dependent_id)]
         names = [member.id for member in unit]
-        if names and names.index(dependent_id) < names.index(prerequisite_id):
+        if prerequisite_id in names and names.index(dependent_id) < names.index(prerequisite_id):
             late_prerequisites.setdefault(prerequisite_id, [unit[names.index(prerequisite_id)]]).append(
                 unit[names.index(dependent_id)]
             )

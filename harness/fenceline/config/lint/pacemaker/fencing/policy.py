@@ -232,11 +232,7 @@ def check_device_on_target(config: CibConfig, _budget: float) -> Iterator[Diagno
     for device in cib.devices:
         targets = fence_targets(device)
         allowed_on = allowed_nodes(config, {device.id})
-        if any(
-            unknown_nodes(config, constraint)
-            for constraint in cib.constraints("rsc_location")
-            if device.id in cib.location_targets(constraint)
-        ):
+        if any(unknown_nodes(config, constraint) for constraint in cib.locations_of([device.id])):
             continue  # There is a ban, but its node name is misspelt.
         if not banned[device.id] and any(set(targets) < others for others in banned.values()):
             continue  # The ban is attached to another device, which is reported instead.
@@ -249,8 +245,8 @@ def check_device_on_target(config: CibConfig, _budget: float) -> Iterator[Diagno
             # Constraints that keep the device off other nodes were probably meant for the target.
             misplaced_bans = [
                 cib.at(constraint)
-                for constraint in cib.constraints("rsc_location")
-                if device.id in cib.location_targets(constraint) and score_or_zero(constraint.get("score", "0")) < 0
+                for constraint in cib.locations_of([device.id])
+                if score_or_zero(constraint.get("score", "0")) < 0
             ]
             # Pacemaker does not need the ban. If no device has one, the omission is probably deliberate.
             yield diagnostic_at(
@@ -280,7 +276,7 @@ def check_device_usable(config: CibConfig, budget: float) -> Iterator[Diagnostic
     for device in cib.devices:
         if swapped & {location for _, location in device.parameters.values()}:
             continue
-        bans = [ban for ban in cib.constraints("rsc_location") if device.id in cib.location_targets(ban)]
+        bans = cib.locations_of([device.id])
         targets, usable_on = fence_targets(device), allowed_nodes(config, {device.id})
         is_usable_by_other_node = len(usable_on) > 1 or (usable_on and usable_on[0] not in targets)
         if not bans or is_usable_by_other_node:

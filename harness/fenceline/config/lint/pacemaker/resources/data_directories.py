@@ -11,11 +11,8 @@ from fenceline.config.formats.cib.view import Cib, Primitive
 from fenceline.config.formats.lvm_paths import parse_lvm_path
 from fenceline.config.lint.addresses import DATABASES, colocated_units
 from fenceline.config.lint.diagnostic import SHOWN_BY_POWER_LOSS, Diagnostic, cib_rule, diagnostic_at
-from fenceline.config.lint.pacemaker.constraints.prerequisites import (
-    dependencies,
-    is_constrained_to,
-    mount_point,
-)
+from fenceline.config.lint.pacemaker.constraints.needed_resources import dependencies, mount_point
+from fenceline.config.lint.pacemaker.constraints.prerequisites import is_constrained_to
 from fenceline.config.lint.paths import is_under
 from fenceline.config.source.input_files import numbered_lines
 from fenceline.config.source.source_config import CibConfig
