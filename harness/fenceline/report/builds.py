@@ -94,7 +94,9 @@ def builds_of(runs: Sequence[Figures]) -> dict[str, Build]:
             if _is_pause(last_begun, run.begun):
                 known.pop("", None)
             last_begun = run.begun
-        builds[run.folder] = known.setdefault(run.build, Build(run.begun, run.folder, run.build_number))
+        if run.build not in known:
+            known[run.build] = Build(run.begun, run.folder, run.build_number)
+        builds[run.folder] = known[run.build]
     return builds
 
 

@@ -19,6 +19,7 @@ from dataclasses import dataclass, field, replace
 from enum import StrEnum
 from functools import lru_cache
 from pathlib import Path
+from sys import intern
 from typing import Any, NamedTuple
 
 import yaml
@@ -40,7 +41,7 @@ from fenceline.model.saved_secrets import masked
 from fenceline.model.units import parse_duration
 from fenceline.model.verdict import Verdict, time_scale_text
 from fenceline.report.changes import flat_settings
-from fenceline.report.history_migration import MIGRATIONS, era_of, titles_of, upgraded_settings
+from fenceline.report.history_migration import MIGRATIONS, era_of, filled_titles, title_of, upgraded_settings
 from fenceline.report.old_texts import keep_original
 from fenceline.report.stats import Duration, run_failover_time
 
@@ -222,8 +223,16 @@ class _SoftwareNames:
 
     def __init__(self) -> None:
         self._known: list[tuple[str, dict[str, Any]]] = []
+        self._by_text: dict[str, tuple[dict[str, Any], str]] = {}
 
-    def of(self, versions: dict[str, Any]) -> str:
+    def of(self, text: str) -> tuple[dict[str, Any], str]:
+        """Return the versions in the JSON ``text``, and their name. Runs with the same text share them."""
+        if text not in self._by_text:
+            versions = json.loads(text)
+            self._by_text[text] = versions, self._name(versions)
+        return self._by_text[text]
+
+    def _name(self, versions: dict[str, Any]) -> str:
         """Return the name for ``versions``, or "" if they list no package. "image" is the guest image's hash."""
         packages = {name: version for name, version in versions.items() if name != "image"}
         if not packages:
@@ -504,7 +513,7 @@ def _runs(db: sqlite3.Connection) -> list[Figures]:
     )
     for run, service, downtime_s, finished, plus_minus, raw, expected_s, excused_s in rows:
         try:
-            phases = tuple((name, seconds) for name, seconds, _ in json.loads(raw))
+            phases = tuple((intern(name), seconds) for name, seconds, _ in json.loads(raw))
         except (ValueError, TypeError) as error:
             folder = db.execute("SELECT folder FROM run WHERE id = ?", (run,)).fetchone()[0]
             raise ValueError(f"the phases of {folder} (row {run} of the table run): {error}") from error
@@ -522,17 +531,18 @@ def _runs(db: sqlite3.Connection) -> list[Figures]:
         "LEFT JOIN accepted USING (name, begun, host) LEFT JOIN build ON build.run = id "
         "LEFT JOIN budget ON budget.run = id ORDER BY begun, folder"
     )
-    named = [sqlite3.Row(cursor, values) for values in cursor]
+    titles = filled_titles(db)
+    named = (sqlite3.Row(cursor, values) for values in cursor)
     return [
-        _figures(row, title, incidents[row["id"]], settings.get(row["topology_key"], {}), names)
-        for row, title in zip(named, titles_of(named), strict=True)
+        _figures(row, title_of(row, titles), incidents.pop(row["id"], []), settings.get(row["topology_key"], {}), names)
+        for row in named
     ]
 
 
 def _figures(
     row: sqlite3.Row, title: str, incidents: list[IncidentFigures], settings: Mapping[str, str], names: _SoftwareNames
 ) -> Figures:
-    versions = json.loads(row["versions"])
+    versions, software = names.of(row["versions"])
     kind, feature = RunKind.SEEDED_DEFECT if row["is_seeded"] else RunKind.SCENARIO, _feature_of(row["origin"])
     is_chaos = row["scenario"].startswith("chaos:") and not feature
     return Figures(
@@ -541,7 +551,7 @@ def _figures(
             _with_examples_row(title, row["origin"], row["topology"]),
             row["driver"],
             "" if row["driver"] == VIRTUAL else row["host"],  # virtual time is the same on every host
-            names.of(versions),
+            software,
         ),
         begun=row["begun"],
         folder=row["folder"],

@@ -9,7 +9,7 @@ from __future__ import annotations
 import json
 import re
 import sqlite3
-from collections.abc import Callable, Container, Mapping, Sequence
+from collections.abc import Callable, Container, Mapping
 from contextlib import suppress
 
 from fenceline.core.masking import KnownSecrets, mask
@@ -51,25 +51,28 @@ def upgraded_settings(settings: Mapping[str, str]) -> dict[str, str]:
     return upgraded
 
 
-def titles_of(rows: Sequence[sqlite3.Row]) -> list[str]:
-    """Return the title of each of the ``rows`` of the table ``run``.
+def filled_titles(db: sqlite3.Connection) -> dict[tuple[str, str], str]:
+    """Return the latest title without placeholders of each test, for ``title_of``."""
+    rows = db.execute("SELECT origin, topology, scenario FROM run ORDER BY begun, folder")
+    return {
+        _test(origin, topology): title
+        for origin, topology, title in rows
+        if "::" in origin and not _PLACEHOLDER.search(title)
+    }
+
+
+def title_of(row: sqlite3.Row, filled: dict[tuple[str, str], str]) -> str:
+    """Return the title of a ``row`` of the table ``run``.
 
     1.0 left an outline's placeholders in the title. A later run of the same test has the values, and joins the two
     series. That run may be added at any time, so this is done on reading.
     """
+    title: str = row["scenario"]
+    return filled.get(_test(row["origin"], row["topology"]), title) if _PLACEHOLDER.search(title) else title
 
-    def test_of(row: sqlite3.Row) -> tuple[str, str]:
-        return row["origin"].partition("::")[2], row["topology"]
 
-    filled = {
-        test_of(row): row["scenario"]
-        for row in rows
-        if "::" in row["origin"] and not _PLACEHOLDER.search(row["scenario"])
-    }
-    return [
-        filled.get(test_of(row), row["scenario"]) if _PLACEHOLDER.search(row["scenario"]) else row["scenario"]
-        for row in rows
-    ]
+def _test(origin: str, topology: str) -> tuple[str, str]:
+    return origin.partition("::")[2], topology
 
 
 def _from_1(db: sqlite3.Connection) -> None:

@@ -15,6 +15,7 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 from itertools import groupby
+from math import inf
 from statistics import fmean, median, median_low
 from typing import NamedTuple
 
@@ -171,10 +172,19 @@ def _find(samples: list[_Sample], first_start: int) -> Regression | None:
 def _steps(samples: list[_Sample], first_start: int, tests: int) -> Iterator[tuple[float, int, set[Build]]]:
     """Yield (p-value by significance level, index, builds of the baseline) for each significant rise."""
     for start in range(first_start, len(samples)):
-        for before in _baselines(samples[max(start - _WINDOW, 0) : start]):
+        earlier = samples[max(start - _WINDOW, 0) : start]
+        if not (samples[start].changes or _may_be_slower(earlier, samples[max(start, len(samples) - _WINDOW) :])):
+            continue
+        for before in _baselines(earlier):
             p_value = min(_p_slower(before, samples[start:]), _p_more_slow_runs(before, samples[start:]))
             if (share := tests * p_value / _alpha(samples[start])) < 1:
                 yield share, start, {sample.build for sample in before}
+
+
+def _may_be_slower(earlier: list[_Sample], after: list[_Sample]) -> bool:
+    """Return whether ``after`` has risen enough over the fastest of ``earlier``. Most of a long history has not."""
+    fastest_s = min((sample.mean_s for sample in earlier), default=inf)
+    return _latest_level_s(after) > fastest_s + max(MIN_RISE * fastest_s, MIN_RISE_S)
 
 
 def _phase_names(samples: Sequence[_Sample]) -> list[str]:
@@ -228,13 +238,14 @@ def _baselines(earlier: list[_Sample]) -> Iterator[list[_Sample]]:
 
 def _p_slower(before: list[_Sample], after: list[_Sample]) -> float:
     """Return the p-value for "``after`` was slower at first and still is", or 1 if the rise is small or unconfirmed."""
-    if not after[0].changes and len(after) < CONFIRMING_BUILDS:
+    before_s, after_s = _level_s(before), _latest_level_s(after)
+    is_unconfirmed = not after[0].changes and len(after) < CONFIRMING_BUILDS
+    if is_unconfirmed or after_s <= before_s + MIN_RISE * before_s:
         return 1.0
-    before_s = _level_s(before)
     error_s = median(run.plus_minus / len(sample.runs) ** 0.5 for sample in before for run in sample.runs)
     whole_s = median(run.downtime_s for run in _runs(before)) if before[0].phase_s else 0.0
     rise_s = max(MIN_RISE * before_s, MIN_RISE_S, error_s, _MIN_PHASE_RISE * whole_s)
-    is_slow = min(_level_s(after[-CONFIRMING_BUILDS:]), _level_s(after[-_WINDOW:])) > before_s + rise_s
+    is_slow = after_s > before_s + rise_s
     # Half of the rise is enough in between, so that noise does not end the flag.
     if not is_slow or not _lasts([sample.mean_s > before_s + rise_s / 2 for sample in after]):
         return 1.0
@@ -278,6 +289,10 @@ def _alpha(first: _Sample) -> float:
 
 def _level_s(samples: Sequence[_Sample]) -> float:
     return median(sample.mean_s for sample in samples)
+
+
+def _latest_level_s(samples: Sequence[_Sample]) -> float:
+    return min(_level_s(samples[-CONFIRMING_BUILDS:]), _level_s(samples[-_WINDOW:]))
 
 
 def _phase_level_s(samples: Sequence[_Sample], name: str) -> float:
