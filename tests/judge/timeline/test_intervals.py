@@ -2,15 +2,16 @@
 
 from __future__ import annotations
 
+from itertools import product
 from random import Random
 
 import pytest
 
-from fenceline.judge.timeline.intervals import FOREVER, IntervalSet, Span
+from fenceline.judge.timeline.intervals import FOREVER, Edge, Interval, IntervalSet, Span, touching_pairs
 
 
 def instants(times: IntervalSet) -> set[int]:
-    return {ns for ns in range(-5, 45) if times.holds_at(ns)}
+    return {ns for span in times for ns in range(-5, 45) if span.holds_at(ns)}
 
 
 @pytest.mark.parametrize("seed", range(20))
@@ -21,6 +22,20 @@ def test_the_operations_agree_with_those_of_sets(seed):
     assert instants(left | right) == instants(left) | instants(right)
     assert instants(left & right) == instants(left) & instants(right)
     assert instants(left - right) == instants(left) - instants(right)
+    assert {ns for ns in range(-5, 45) if left.holds_at(ns)} == instants(left)
+
+
+@pytest.mark.parametrize("seed", range(20))
+def test_touching_pairs_are_those_of_all_pairs_that_touch(seed):
+    random = Random(seed)
+
+    def interval() -> Interval:
+        ns = sorted(random.randrange(8) + 6 * start for start in [random.randrange(6)] * 4)
+        return Interval("a node", ("mount", "/"), Edge(*ns[:2]), Edge(*ns[2:]))
+
+    left, right = ([interval() for _ in range(8)] for _ in range(2))
+    expected = [(one, other) for one, other in product(left, right) if one.possible.touches(other.possible)]
+    assert expected and touching_pairs(left, right) == expected
 
 
 def test_adjacent_spans_merge_and_empty_ones_vanish():

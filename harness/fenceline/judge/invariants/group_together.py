@@ -2,14 +2,14 @@
 
 from __future__ import annotations
 
-from itertools import combinations, product
+from itertools import combinations
 
 from fenceline.core.clock import SECOND
 from fenceline.judge.check_results import Tally
 from fenceline.judge.exemptions.scenario import manual_changes
 from fenceline.judge.registry import invariant
 from fenceline.judge.timeline.history import History
-from fenceline.judge.timeline.intervals import IntervalSet
+from fenceline.judge.timeline.intervals import IntervalSet, touching_pairs
 from fenceline.judge.timeline.resources import describe_start, resource_groups
 from fenceline.model.verdict import CheckResult
 
@@ -28,7 +28,7 @@ def group_together(history: History) -> CheckResult:
     groups = {name: keys for name, keys in resource_groups(history.topology).items() if services[name].active == "one"}
     for name, keys in groups.items():
         for key, other_key in combinations(keys, 2):
-            pairs = list(product(history.held(key), history.held(other_key)))
+            pairs = touching_pairs(history.held(key), history.held(other_key))
             together = IntervalSet(held.possible & other.possible for held, other in pairs if held.node == other.node)
             for held, other in pairs:
                 apart = IntervalSet([history.logged(held.certain & other.certain)]) - together

@@ -7,6 +7,7 @@ not ended when the log does ends at ``FOREVER``, so that an open end needs no sp
 
 from __future__ import annotations
 
+from bisect import bisect_left, bisect_right
 from collections.abc import Iterable, Iterator
 from dataclasses import dataclass, replace
 from enum import StrEnum
@@ -95,10 +96,15 @@ class IntervalSet:
         return IntervalSet([*self, *other])
 
     def __and__(self, other: Iterable[Span]) -> IntervalSet:
-        return self - IntervalSet(other).complement()
+        fewer, more = sorted((self, _as_set(other)), key=lambda times: len(times._spans))
+        return IntervalSet(span & each for span in fewer for each in more._overlapping(span))
 
     def __sub__(self, other: Iterable[Span]) -> IntervalSet:
-        return (self.complement() | other).complement()
+        return self & (self & other).complement()
+
+    def _overlapping(self, span: Span) -> list[Span]:
+        first = bisect_right(self._spans, span.start_ns, key=lambda each: each.end_ns)
+        return self._spans[first : bisect_left(self._spans, span.end_ns, key=lambda each: each.start_ns)]
 
     def complement(self) -> IntervalSet:
         """Return all other times."""
@@ -112,7 +118,7 @@ class IntervalSet:
 
     def holds_at(self, ns: int) -> bool:
         """Return whether one of the spans holds at ``ns``."""
-        return any(span.holds_at(ns) for span in self)
+        return bool(self._overlapping(Span(ns, ns + 1)))
 
     def elapsed_ns(self, since_ns: int, length_ns: int) -> int:
         """Return when ``length_ns`` of this set have passed since ``since_ns``, or FOREVER if they never have."""
@@ -121,6 +127,10 @@ class IntervalSet:
                 return span.start_ns + length_ns
             length_ns -= span.length_ns
         return FOREVER
+
+
+def _as_set(spans: Iterable[Span]) -> IntervalSet:
+    return spans if isinstance(spans, IntervalSet) else IntervalSet(spans)
 
 
 class Ended(StrEnum):
@@ -214,6 +224,19 @@ class Interval:
 def by_start(intervals: Iterable[Interval]) -> tuple[Interval, ...]:
     """Return ``intervals`` in order of their start."""
     return tuple(sorted(intervals, key=lambda interval: (interval.start.latest_ns, interval.node)))
+
+
+def touching_pairs(first: Iterable[Interval], second: Iterable[Interval]) -> list[tuple[Interval, Interval]]:
+    """Return the pairs of one of ``first`` and one of ``second`` that may have had an instant in common."""
+    sides = [list(first), list(second)]
+    entries = ((held.possible, side, index) for side in (0, 1) for index, held in enumerate(sides[side]))
+    begun: list[tuple[Span, int, int]] = []
+    pairs = []
+    for span, side, index in sorted(entries):
+        begun = [entry for entry in begun if entry[0].end_ns >= span.start_ns]
+        pairs += [(other, index) if side else (index, other) for _, other_side, other in begun if other_side != side]
+        begun.append((span, side, index))
+    return [(sides[0][one], sides[1][other]) for one, other in sorted(pairs)]
 
 
 def is_after(end: Edge, start: Edge) -> bool | None:

@@ -92,8 +92,13 @@ def total_error_s(outages: Sequence[Outage]) -> float:
 
 
 def _exceeds_client_outages(history: History, outage: Outage) -> bool:
-    gaps = (down.span for down in gap_downtime(history, availability_requests(history, outage.service)))
-    return outage.seconds - outage.plus_minus > IntervalSet(filter(history.span_of(outage).touches, gaps)).seconds
+    gaps = filter(history.span_of(outage).touches, _client_gaps(history, outage.service))
+    return outage.seconds - outage.plus_minus > IntervalSet(gaps).seconds
+
+
+@once_per_run
+def _client_gaps(history: History, service: str) -> list[Span]:
+    return [down.span for down in gap_downtime(history, availability_requests(history, service))]
 
 
 def _outage(history: History, name: str, down: Downtime) -> Outage:
