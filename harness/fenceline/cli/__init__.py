@@ -6,6 +6,7 @@
 from __future__ import annotations
 
 import argparse
+import gc
 import os
 import sys
 from collections.abc import Sequence
@@ -24,6 +25,8 @@ from fenceline.machines.supported_host import require_supported_host
 
 #: ``git bisect run`` stops at this status. It would take a lower one for a bad commit.
 _BISECT_ABORT = 128
+#: Commands load long logs and histories. With Python's 700, the collector would keep visiting all their objects.
+_OBJECTS_PER_COLLECTION = 100_000
 _EPILOG = """\
 exit status: 0 success; 1 failure; 2 wrong usage, or a bad topology or run folder; 130 interrupted.
 Some commands have their own: see their --help. FENCELINE_DEBUG=1 shows the traceback of an internal error.
@@ -70,6 +73,7 @@ def make_parser() -> argparse.ArgumentParser:
 def main(argv: Sequence[str] | None = None) -> int:
     """Run ``fenceline`` with ``argv``, and return its exit status. A traceback is shown only with FENCELINE_DEBUG."""
     args = argparse.Namespace()
+    gc.set_threshold(_OBJECTS_PER_COLLECTION)
     try:
         args = make_parser().parse_args(argv)  # This loads the plug-ins, for their drivers.
         trust.grant_options(args)
