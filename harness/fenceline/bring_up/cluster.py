@@ -193,7 +193,9 @@ class ProvisionedCluster(Cluster):
         self.loop = ObserverLoop(self.log, self.fabric)
         self._undo.callback(self.loop.stop)
         fabric = cast("Fabric", self.fabric)  # each kind of driver makes the fabric that it needs
-        context = DriverContext(image, fabric, self.journal, self._on_power, self.folder, self.clock)
+        context = DriverContext(
+            image, fabric, self.journal, self._on_power, self.folder, self.clock, self.progress.notice
+        )
         self.driver = make_driver(self.options.driver, context, self.options.uri)
         self._undo.callback(self.driver.close)
         self.progress(f"{topology.name}: {len(topology.nodes)} machines on {self.driver.name}")

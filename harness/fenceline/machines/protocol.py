@@ -278,6 +278,7 @@ class DriverContext:
         journal: Records how to undo each change to the host.
         listener: Receives power events, timestamped by ``clock``.
         folder: The cluster's temporary folder.
+        notice: Prints a line for the user.
     """
 
     image: GuestImage
@@ -286,3 +287,4 @@ class DriverContext:
     listener: PowerListener
     folder: Path
     clock: Clock = HOST_CLOCK
+    notice: Callable[[str], None] = print

@@ -26,6 +26,7 @@ from fenceline.machines.virtual.kernel_build import VirtualKernel
 from fenceline.machines.virtual.kernel_process import KernelProcess
 from fenceline.machines.virtual.network.nic import NetworkCard
 from fenceline.machines.virtual.seeded_random import kernel_seed
+from fenceline.machines.virtual.spinning import SpinWatch
 from fenceline.machines.virtual.time_travel import TimeTravelClient
 from fenceline.machines.virtual.work_costs import PROFILES
 from fenceline.model.event import Uncharged
@@ -128,6 +129,7 @@ class VirtualMachine(MachineBase):
         )
         self._note_in_journal()
         self.emit("power.on", stamp_ns)
+        self._spin_watch = SpinWatch(self._clock, ConsoleSession(self.command_channel), self.context.notice)
         self._poll_watchdog(self._boot_count)
 
     def _note_uncharged(self) -> None:
@@ -160,6 +162,8 @@ class VirtualMachine(MachineBase):
         if boot != self._boot_count or self._kernel.client is None:
             return
         self._note_uncharged()  # here, because a job of its own would only double the calendar's steps
+        if self._kernel.client.is_alive:
+            self._spin_watch.check(self._kernel.client.charged_ns, self._kernel.slowness)
         assert self._console_tail is not None
         fired = self._console_tail.contains(SOFTDOG_MESSAGE)
         if fired and had_fired:
