@@ -99,6 +99,16 @@ def test_repetitions_far_from_any_change_are_dropped():
     assert len(quiet) <= 60e9 / SAMPLE_INTERVAL_NS
 
 
+def test_a_periodic_announcement_is_no_change_unless_another_node_makes_it():
+    log = logs.Log()
+    for second in range(0, 300, 5):
+        log.arp_sent(second, logs.B if second == 200 else logs.A)
+    events = sorted([*steady(0, 300, every_ms=100), *log.events], key=lambda event: event.t_ns)
+    kept = thinned(events).seal()
+    assert len(kept) < len(events) / 5
+    assert [event.t_ns for event in kept if (event.kind, event.node) == ("arp.sent", logs.B)] == [logs.ns(200)]
+
+
 def test_a_quiet_hour_stays_small_even_on_a_busy_host():
     """Unthinned, such a log grows by 96 MB in half an hour."""
     events = steady(0, 3600, every_ms=500)

@@ -22,6 +22,7 @@ from fenceline.model.event import (
     DECISION_SOURCE,
     Append,
     ArpSeen,
+    ArpSent,
     DeviceEvent,
     DiskWrite,
     Event,
@@ -58,6 +59,8 @@ def _repetition(event: Event) -> tuple[Hashable, Hashable] | None:
             return event.node, None
         case ArpSeen():
             return event.ip, (event.node, event.mac, event.how)
+        case ArpSent():
+            return event.ip, (event.node, event.mac)
         case DiskWrite():
             return event.lun, event.node
         case LockTest():
