@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import json
 import traceback
-from collections.abc import Iterable
+from collections.abc import Iterable, Iterator
 from dataclasses import asdict
 from pathlib import Path
 
@@ -18,14 +18,15 @@ from fenceline.judge.registry import INVARIANTS, Check, all_invariants
 from fenceline.judge.side_clients import with_worse_endpoints
 from fenceline.judge.timeline.history import History
 from fenceline.judge.timeline.incidents import all_incidents
+from fenceline.model.documents import regular_file
 from fenceline.model.event import LOG_VERSION, Event, ScenarioBegin, events_of
 from fenceline.model.load import load_run_topology
 from fenceline.model.run_folder import (
     MAX_EVENT_LOG_BYTES,
     AlteredRunError,
     check_hashes,
-    read_run_file,
     reporting_bad_events,
+    run_file,
 )
 from fenceline.model.topology import Topology
 from fenceline.model.verdict import CheckResult, Harm, Judgement, Verdict
@@ -135,18 +136,7 @@ def load_run(
     """
     folder = Path(folder)
     check_hashes(folder)
-    text = read_run_file(folder, "events.jsonl", MAX_EVENT_LOG_BYTES)
-    lines = text.split(b"\n")
-    events = []
-    for number, line in enumerate(lines, 1):
-        if not line.strip():
-            continue
-        try:
-            events.append(Event.from_json(line.decode()))
-        except ValueError as error:  # UnicodeDecodeError and JSONDecodeError too
-            if number == len(lines):
-                break
-            raise ValueError(f"{folder / 'events.jsonl'}:{number}: {error}") from error
+    events = list(_read_events(folder))
     for begin in events_of(ScenarioBegin, events):
         if begin.version != LOG_VERSION:
             raise ValueError(
@@ -159,6 +149,18 @@ def load_run(
     if node_lines:
         node_lines[:] = events[count:]
     return events[:count], topology
+
+
+def _read_events(folder: Path) -> Iterator[Event]:
+    with regular_file(run_file(folder, "events.jsonl"), MAX_EVENT_LOG_BYTES).open("rb") as file:
+        for number, line in enumerate(file, 1):
+            if not line.strip():
+                continue
+            try:
+                yield Event.from_json(line.removesuffix(b"\n").decode())
+            except ValueError as error:  # UnicodeDecodeError and JSONDecodeError too
+                if line.endswith(b"\n"):
+                    raise ValueError(f"{folder / 'events.jsonl'}:{number}: {error}") from error
 
 
 def judge_folder(folder: Path | str) -> Judgement:

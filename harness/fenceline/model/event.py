@@ -16,6 +16,7 @@ import inspect
 import json
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field, fields
+from sys import intern
 from typing import Any, ClassVar, NamedTuple, TypeGuard, TypeVar, dataclass_transform
 
 from fenceline.model.documents import parse_json
@@ -152,15 +153,16 @@ class Event:
         """
         try:
             raw = parse_json(line)
-            event = Event(
-                int(raw["t_ns"]), raw["source"], raw["node"], raw["kind"], raw["data"], int(raw.get("late_ns", 0))
-            )
+            t_ns, late_ns = int(raw["t_ns"]), int(raw.get("late_ns", 0))
+            source, node, kind, data = raw["source"], raw["node"], raw["kind"], raw["data"]
         except (KeyError, TypeError, OverflowError) as error:
             raise ValueError(f"not an event: {line[:120]!r} ({error!r})") from error
-        has_names = isinstance(event.source, str) and isinstance(event.kind, str) and isinstance(event.node, str | None)
-        if not has_names or not isinstance(event.data, dict):
+        has_names = isinstance(source, str) and isinstance(kind, str) and isinstance(node, str | None)
+        if not has_names or not isinstance(data, dict):
             raise ValueError(f"not an event: {line[:120]!r} (source, node and kind are strings, data is a mapping)")
-        return event
+        # A long log repeats a few words, whose copies would take a third of its memory.
+        data = {intern(name): intern(value) if isinstance(value, str) else value for name, value in data.items()}
+        return Event(t_ns, intern(source), node and intern(node), intern(kind), data, late_ns)
 
 
 class MalformedEvent(Event):
