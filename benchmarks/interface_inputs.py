@@ -24,7 +24,7 @@ from fenceline.model.run_folder import run_hashes
 from fenceline.model.run_migration import RUNS
 from fenceline.report import history
 from tests.judge.episode_builder import Episode
-from tests.judge.logs import topology
+from tests.judge.logs import Log, ns, topology
 from tests.report.history_helpers import make_run
 
 ROOT = Path(__file__).resolve().parents[1]
@@ -135,16 +135,33 @@ def failovers(folder: Path, count: int, rng: Random) -> None:
         log.fenced(start_s + 3, active).starts(start_s + rng.uniform(4, 8), standby)
         active, standby = standby, active
     end_s = count * _SECONDS_PER_FAILOVER
-    log.finish(end_s)
-    run = folder / RUN
-    run.mkdir(parents=True)
-    (run / "topology.yaml").write_text(dump_topology(cluster))
-    (run / "events.jsonl").write_text("".join(event.to_json() + "\n" for event in log.events))
-    (run / "run.json").write_text(json.dumps(RUNS.stamped({"scenario": "Soak", "sha256": run_hashes(run)})))
-    with gzip.open(run / FILE, "wt") as file:
+    _save_run(folder / RUN, log.finish(end_s))
+    with gzip.open(folder / RUN / FILE, "wt") as file:
         for t_ns in range(0, end_s * SECOND, SECOND // _LINES_PER_SECOND):
             data = {"level": rng.choice(("info", "notice")), "line": " ".join(rng.choices(_WORDS, k=12))}
             print(Event(t_ns, DECISION_SOURCE, rng.choice(cluster.cluster_nodes), "log", data).to_json(), file=file)
+
+
+def idle_minutes(folder: Path, count: int, rng: Random) -> None:
+    """Write a run in which nothing happens for ``count`` minutes, with the events of web-iscsi in virtual time."""
+    log, end_s = Log().baseline().ready(), 60 * count
+    owner = log.topology.cluster_nodes[0]
+    log.ticks(0.1, end_s, *log.topology.nodes)
+    for second in range(1, end_s):
+        for kind in ("reply", "reply.routed"):
+            reply = {"service": "web", "ok": True, "sent_ns": ns(second), "sender": owner, "status": 200}
+            log.add(second + rng.uniform(0.001, 0.002), "client", owner, kind, connect_ns=400_000, **reply)
+        log.arp(second, owner)
+        if second % 5 == 0:
+            log.arp_sent(second, owner).write(second, owner).write(second + 0.002, owner)
+    _save_run(folder / RUN, log.end(end_s))
+
+
+def _save_run(run: Path, log: Log) -> None:
+    run.mkdir(parents=True)
+    (run / "topology.yaml").write_text(dump_topology(log.topology))
+    (run / "events.jsonl").write_text("".join(event.to_json() + "\n" for event in log.events))
+    (run / "run.json").write_text(json.dumps(RUNS.stamped({"scenario": "Soak", "sha256": run_hashes(run)})))
 
 
 def history_rows(folder: Path, count: int, rng: Random) -> None:
