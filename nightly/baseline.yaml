@@ -87,6 +87,13 @@
     durability: {lost: 2min}
     no split brain: {split-brain: 0s}  # if the old primary returns
 
+# {fault: link-flap, with: {node: the active node, networks: [service], down: 0.25, up: 0.5}}
+- reason: ipfail misses its ping nodes only after deadtime, so the service stays behind a link that flaps faster.
+  topologies: [mysql-drbd-heartbeat]
+  cause: link-monitor-slow
+  harm:
+    failover budget: {over-budget: 150s}  # until the fault is healed
+
 # {fault: stun, with: {node: the active node, seconds: 25}}
 - reason: softdog is paused with its machine, so a node that resumes after msgwait runs beside its successor for an instant.
   topologies: [web-iscsi-sbd]
