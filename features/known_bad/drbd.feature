@@ -20,6 +20,7 @@ Feature: Diverging DRBD replicas
   @control @fencing
   Scenario: Resource fencing keeps a stale replica from being promoted
     Given the topology "ledger-drbd" is up and "ledger" is answering
+    And an outage of "ledger" is expected: its only current replica is off
     When the replication link of "r0" is cut
     And the replica is 5 blocks behind within 30 seconds
     And the power of the active node is cut
