@@ -30,6 +30,8 @@ Feature: Mistakes that a kinder test cluster would hide
     And the invariant "one instance" is expected to be violated
     And the invariant "fence before takeover" is expected to be violated
     And the invariant "no service without quorum" may also be violated
+    # Pacemaker finds the application on two nodes, and restarts it.
+    And the invariant "moved only for cause" may also be violated
     When the command "systemctl add-wants multi-user.target orders" is run on the standby
     And the standby is rebooted
     Then the invariant "one instance" is violated within 90 seconds

@@ -84,6 +84,8 @@ Feature: Cluster file system
     And the power of the second node is cut
     Then "farm" is written through the first node again within 40 seconds
     And the cluster file system froze until the lost node was fenced
+    # Without stonith-enabled, the agent controld refuses to start on the returning node, which stops DLM on both.
+    When all faults are healed
 
   @storage
   Scenario: Without a fence device the survivor stays frozen until the lost node returns
