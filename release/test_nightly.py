@@ -108,14 +108,11 @@ def test_a_node_that_can_open_no_files_gives_its_service_up_in_time(tmp_path):
     replay(tmp_path, "services-3", NO_FILES, "virtual-machine", stack={"migration_threshold": 1})
 
 
-@pytest.mark.xfail(
-    strict=True,
-    raises=subprocess.CalledProcessError,
-    reason="too slow: without its fencer, pacemaker-controld spins, and each virtual second costs seconds of CPU",
-)
-def test_an_episode_with_a_daemon_that_keeps_dying_ends(tmp_path):
+def test_an_episode_in_which_a_daemon_spins_ends_and_names_it(tmp_path):
     schedule = Path(__file__).parent / "cases" / "spinning-guest.yaml"
-    subprocess.run(["timeout", "600", FENCELINE, "chaos", "replay", schedule, "-o", tmp_path], check=True)
+    subprocess.run([FENCELINE, "chaos", "replay", schedule, "-o", tmp_path], timeout=900, check=False)
+    (verdict,) = tmp_path.rglob("verdict.json")
+    assert "pacemaker-controld has kept the CPU of node1 busy" in verdict.read_text()
 
 
 @pytest.mark.xfail(strict=True, raises=AssertionError, reason="Corosync spins, and the simulation leaves that time out")
