@@ -6,7 +6,13 @@ Feature: Shutdown that does not wait for Pacemaker
   Scenario: systemd unmounts the cluster file system under running containers
     Given the topology "kvm-ocfs2" is up and "guest-1" is answering, with
       """
-      nodes: {host-01: {rc_local: []}}
+      nodes:
+        host-01:
+          # Without the ordering. The iSCSI session stays, because OCFS2 may panic at the logout before anything shows.
+          rc_local:
+            - mkdir -p /run/systemd/system/open-iscsi.service.d
+            - printf '[Service]\nExecStop=\n' >/run/systemd/system/open-iscsi.service.d/stay.conf
+            - systemctl daemon-reload
       """
     And the invariant "placement" is expected to be violated
     And the invariant "fenced only for cause" may also be violated
