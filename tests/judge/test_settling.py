@@ -492,6 +492,18 @@ def test_an_operation_without_a_logged_end_is_over_with_its_transition(afterward
     assert (f"the start of ping on {A}" in under_way(afterwards(log), 20)) is is_awaited
 
 
+@pytest.mark.parametrize(
+    ("resource", "healed", "is_awaited"), [("remote1", None, False), ("remote1", 25, True), ("ping", None, True)]
+)
+def test_the_attempts_to_reach_a_stopped_remote_node_are_awaited_only_after_its_healing(resource, healed, is_awaited):
+    log = Log(load_topology("web-remote")).ready(0.5)
+    add_fault(log, 1, "software-stop", "remote1", healed=healed, left=["remote1"])
+    log.add(90, "log", "node1", "operation.begin", action="start", resource=resource, on="node1", transition="3")
+    log.add(90, "guest", "node1", "start.begin", resource=resource).ticks(90, 91, "node1")
+    about_starts = [wait for wait in waits_at(log, 91) if "the start of" in wait.description]
+    assert len(about_starts) == (2 if is_awaited else 0)
+
+
 def test_a_step_does_not_wait_for_a_repaired_node_if_no_service_has_moved():
     """Otherwise a look at the cluster would let a long check, such as keepalived's ``rise``, run out."""
     pinged = load_topology("web-iscsi")

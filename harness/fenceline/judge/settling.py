@@ -175,18 +175,30 @@ def _changes(history: History) -> Iterator[tuple[int, str]]:
         for before, view in pairwise(history.of(View, node)):
             if (before.ring, before.members, before.quorate) != (view.ring, view.members, view.quorate):
                 yield view.t_ns, f"a new membership on {node}"
-    for event in history.events_of(*_REPORTS):
-        yield event.t_ns, f"{_REPORTS[event.kind]} {event.node}"
+    yield from _reported_changes(history)
     for held in history.held_any(all_resource_keys(history.topology)):
         yield held.span.start_ns, f"the start of a resource on {held.node}"
         yield held.span.end_ns, f"the loss of a resource on {held.node}"
-    for _, end in logged_operations(history):
-        if end:
-            yield end.t_ns, f"the {end.action} of {end.resource} on {end.on}"
     for name in history.topology.services:
         for outage in service_outages(history, name):
             if outage.end_ns and outage.failed_share >= UNSTEADY_SHARE:
                 yield outage.end_ns, f"an outage of {name}"
+
+
+def _reported_changes(history: History) -> Iterator[tuple[int, str]]:
+    retried = _retried_connections(history)
+    for event in history.events_of(*_REPORTS):
+        if event.data.get("resource") not in retried:
+            yield event.t_ns, f"{_REPORTS[event.kind]} {event.node}"
+    for _, end in logged_operations(history):
+        if end and end.resource not in retried:
+            yield end.t_ns, f"the {end.action} of {end.resource} on {end.on}"
+
+
+def _retried_connections(history: History) -> frozenset[str]:
+    """Return the resources of the remote nodes that a fault keeps away. The cluster tries to start them for ever."""
+    impact = impact_at(history, history.log_end_ns)
+    return (impact.left | impact.ineligible).intersection(history.topology.nodes_with("remote"))
 
 
 def _faults(history: History) -> Iterator[Wait]:
@@ -238,7 +250,10 @@ def _fencings(history: History) -> Iterator[Wait]:
 
 
 def _operations(history: History) -> Iterator[Wait]:
+    retried = _retried_connections(history)
     for begin, end in logged_operations(history):
+        if begin.resource in retried:
+            continue
         node, since = str(begin.node), Span(begin.t_ns, history.log_end_ns)
         has_stopped = any(not view.members for view in history.of(View, node, since))
         if end or has_stopped or not history.ran_throughout(node, since):
