@@ -504,6 +504,14 @@ def test_the_attempts_to_reach_a_stopped_remote_node_are_awaited_only_after_its_
     assert len(about_starts) == (2 if is_awaited else 0)
 
 
+@pytest.mark.xfail(strict=True, reason="the attempts are awaited, so a run in which the node stays off may end UNKNOWN")
+def test_the_attempts_to_reach_a_remote_node_that_stays_off_are_not_awaited():
+    log = Log(load_topology("web-remote")).ready(0.5)
+    add_fault(log, 1, "power-off", "remote1", lost=["remote1"]).off(1.01, "remote1", "power_off")
+    log.add(90, "log", "node1", "operation.begin", action="start", resource="remote1", on="node1", transition="3")
+    assert "the start of remote1 on node1" not in under_way(log.ticks(90, 91, "node1"), 91)
+
+
 def test_a_step_does_not_wait_for_a_repaired_node_if_no_service_has_moved():
     """Otherwise a look at the cluster would let a long check, such as keepalived's ``rise``, run out."""
     pinged = load_topology("web-iscsi")

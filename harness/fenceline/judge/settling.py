@@ -196,7 +196,7 @@ def _reported_changes(history: History) -> Iterator[tuple[int, str]]:
 
 
 def _retried_connections(history: History) -> frozenset[str]:
-    """Return the resources of the remote nodes that a fault keeps away. The cluster tries to start them for ever."""
+    """Return the connection resources of the remote nodes that a fault has stopped or cut off. They never start."""
     impact = impact_at(history, history.log_end_ns)
     return (impact.left | impact.ineligible).intersection(history.topology.nodes_with("remote"))
 
