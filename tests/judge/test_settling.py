@@ -549,3 +549,12 @@ def test_an_outage_that_recurs_is_awaited_until_the_budget_is_used_up(starts_s, 
         log.good(up_s, down_s, A, interval_s=0.1).bad(down_s, down_s + 3, took=0.001, interval_s=0.1)
     log.good(25, 40, A, interval_s=0.1)
     assert ("a further outage of web" in under_way(log, 35)) is is_awaited
+
+
+def test_short_pauses_that_a_fault_keeps_repeating_are_no_change():
+    log = serving(40)
+    add_fault(log, 5, "stun-again", A)
+    for t in range(5, 40, 3):
+        log.add(t, "machine", A, "power.paused")
+        log.add(t + 0.3, "machine", A, "power.resumed")
+    assert settled_s(log, 6) < 15

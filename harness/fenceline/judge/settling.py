@@ -29,7 +29,7 @@ from fenceline.judge.timeline.host_load import host_delay_s
 from fenceline.judge.timeline.impairment import impact_at
 from fenceline.judge.timeline.incidents import incidents, incidents_of
 from fenceline.judge.timeline.intervals import FOREVER, Span, to_ns
-from fenceline.judge.timeline.node_states import ON, POWER
+from fenceline.judge.timeline.node_states import ON, PAUSED, POWER
 from fenceline.judge.timeline.obstacles import unsurvivable_times
 from fenceline.judge.timeline.operations import logged_operations
 from fenceline.judge.timeline.outages import ownership_outages, service_outages
@@ -169,8 +169,12 @@ def _changes(history: History) -> Iterator[tuple[int, str]]:
     for command in history.of(CommandRun):
         if command.node in history.topology.nodes_with("client"):  # any other that may change something is a fault
             yield command.t_ns, f"a command on {command.node}"
+    for switch in history.events_of("power.on", "power.off"):
+        yield switch.t_ns, f"a change of the power of {switch.node}"
     for held in history.held(POWER):
-        yield held.span.start_ns, f"a change of the power of {held.node}"
+        # A pause that is over was a fault's own doing, and the fault may keep repeating it.
+        if held.value == PAUSED and held.span.end_ns == FOREVER:
+            yield held.span.start_ns, f"a pause of {held.node}"
     for node in history.topology.cluster_nodes:
         for before, view in pairwise(history.of(View, node)):
             if (before.ring, before.members, before.quorate) != (view.ring, view.members, view.quorate):
