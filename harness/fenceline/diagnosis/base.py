@@ -8,9 +8,9 @@ from dataclasses import dataclass
 from fenceline.core.clock import SECOND
 from fenceline.diagnosis.failure import Failure
 from fenceline.judge.timeline.history import first, first_ns
-from fenceline.judge.timeline.intervals import Span
+from fenceline.judge.timeline.intervals import FOREVER, Span, to_ns
 from fenceline.judge.timeline.membership import member_losses
-from fenceline.judge.timeline.node_states import OFF, ON
+from fenceline.judge.timeline.node_states import OFF, ON, PAUSED, POWER
 from fenceline.model.event import Paused, View
 
 
@@ -111,12 +111,20 @@ class Diagnosis:
             silent = (record.impact.lost | paused | senders | crashed).intersection(self.topology.service_nodes)
             if not any(self._was_watched(node, record.begin.t_ns - 1) for node in silent):
                 continue
-            seen = sorted((t_ns, node) for t_ns, node in losses if t_ns >= record.begin.t_ns and node in silent)
+            noticed = Span(record.begin.t_ns)
+            if paused and not (senders or crashed):
+                # A node that has resumed, and is still a member after the timeout, was lost for another reason.
+                pauses = (held for held in self.history.held(POWER) if held.node in paused and held.value == PAUSED)
+                resumed_ns = max(
+                    (held.span.end_ns for held in pauses if held.span.touches(record.span)), default=FOREVER
+                )
+                noticed = Span(record.begin.t_ns, resumed_ns + to_ns(self.topology.stack.detection_s))
+            seen = sorted((t_ns, node) for t_ns, node in losses if t_ns in noticed and node in silent)
             if seen and seen[0][0] > outage.start_ns:
                 return seen[0][1], Span(record.begin.t_ns, seen[0][0])
             if not seen and failure.old_owner in record.impact.lost:
                 # A node that boots again in time is never dropped. Its peers learn of that from the next membership.
-                views = self.history.of(View, during=Span(record.begin.t_ns))
+                views = self.history.of(View, during=noticed)
                 end_ns = first(view.t_ns for view in views if view.node != failure.old_owner)
                 return str(failure.old_owner), Span(record.begin.t_ns, end_ns or record.span.end_ns)
         return None

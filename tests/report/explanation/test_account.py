@@ -7,12 +7,13 @@ import pytest
 from fenceline.diagnosis.result_text import headline
 from fenceline.diagnosis.run_record import RunRecord
 from fenceline.model.event import Ready
+from fenceline.model.impact import Impact
 from fenceline.report.explanation.account import explain
 from fenceline.report.explanation.commands import next_commands
 from fenceline.report.explanation.terminal import failure_text
 from tests.judge import logs
 from tests.judge.logs import A, B, Log
-from tests.report.explanation.account_helpers import decide, double_mount, outage, saved
+from tests.report.explanation.account_helpers import LOST_A, decide, double_mount, outage, saved
 
 
 def texts(run: RunRecord) -> list[str]:
@@ -68,6 +69,17 @@ def slow_failover(lost_s: float, fenced_s: float) -> Log:
 )
 def test_a_slow_failover_is_put_down_to_its_longest_wait(tmp_path, lost_s, fenced_s, cause):
     assert explain(saved(tmp_path, slow_failover(lost_s, fenced_s))).opening[1] == f"Cause: {cause}."
+
+
+def test_a_hang_that_nobody_noticed_is_not_blamed_for_a_later_loss(tmp_path):
+    log = Log().baseline().ready(1).good(1, 5, A).bad(5, 50).good(50, 60, B).ticks(0.1, 60, B)
+    decide(log, 0.5, "dc.elected")
+    log.fault(5, "hang", A, impact=LOST_A, healed=6).power(5.01, A, "paused").power(6, A, "resumed")
+    log.fault(8, "shutdown", A, id=2, impact=Impact(left=frozenset({A}))).off(42, A, "poweroff")
+    decide(log, 43, "member.lost", member=A)
+    log.mount(49.7, B).vip(49.8, B).listen(49.9, B).end(60)
+    outage_text, cause = explain(saved(tmp_path, log)).opening[:2]
+    assert "failover budget" in outage_text and "had not yet detected" not in cause
 
 
 def test_the_terminal_leads_with_the_harm_folds_what_passed_and_ends_with_commands(tmp_path):
