@@ -110,3 +110,10 @@
   cause: no-monitor
   harm:
     failover budget: {over-budget: 45s, never-returned: 45s}
+
+# {fault: mount-busy, with: {node: node1, service: orders, by: kernel}}, and then {fault: shutdown, with: {node: node1}}
+- reason: A mount that the kernel keeps busy is given up after the stop's timeout, which leaves no time for the fencing.
+  topologies: [orders-drbd]
+  cause: operation-timed-out:Filesystem:stop
+  harm:
+    failover budget: {over-budget: 60s}
