@@ -12,6 +12,7 @@ from fenceline.core.errors import ClusterError, MachineError
 from fenceline.core.progress import Progress
 from fenceline.faults import make_fault
 from fenceline.machines.protocol import Power
+from fenceline.model.event import CommandRun
 from fenceline.model.load import load_topology
 from fenceline.model.verdict import CheckResult, Judgement, Verdict
 from fenceline.scenario import pool as pool_module
@@ -107,6 +108,13 @@ def test_a_healthy_cluster_is_reused(rig, tmp_path):
     assert kinds(first)[:2] == ["scenario.begin", "power.on"]  # the new segment starts with the current state
     assert first.calls == ["up", "baseline"] and (tmp_path / "consoles" / "rs-01.log").is_symlink()
     assert rig.has_printed("reused, because it is healthy")
+
+
+def test_a_cluster_on_which_a_step_ran_a_command_is_not_reused(rig):
+    first = rig.acquire()
+    first.log.add(CommandRun(node="rs-01", command="touch /etc/fix", status=0))
+    rig.pool.release(first)
+    assert rig.acquire() is not first
 
 
 def release_with_restarted_directors(rig, topology, age_s):

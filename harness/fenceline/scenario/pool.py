@@ -27,6 +27,7 @@ from fenceline.journal.journal import Journal, open_journal, run_folder
 from fenceline.machines.drivers import is_repeatable, make_clock, snapshot_settings
 from fenceline.machines.protocol import ForksMachines
 from fenceline.machines.reaper import reap
+from fenceline.model.event import CommandRun, events_of
 from fenceline.model.load import dump_topology
 from fenceline.model.topology import Service, Topology
 from fenceline.model.verdict import Judgement
@@ -298,17 +299,19 @@ class ClusterPool:
     def release(self, cluster: Cluster, judgement: Judgement | None = None) -> list[str]:
         """Heal the active faults, and keep ``cluster`` for the next scenario if that is safe.
 
-        The cluster is taken down if a fault could not be healed, a node was upgraded, or one of a node's boot
-        commands (``rc_local``) may have failed. It is also taken down if ``judgement`` could not decide or shows a
-        violation, expected or not: a disk that two nodes wrote to looks healthy but is not. Recovery is awaited only in
-        ``acquire``, because the next scenario may need another topology.
+        The cluster is taken down if a fault could not be healed, a node was upgraded, a step ran a command (whose
+        changes nobody undoes), or one of a node's boot commands (``rc_local``) may have failed. It is also taken down
+        if ``judgement`` could not decide or shows a violation, expected or not: a disk that two nodes wrote to looks
+        healthy but is not. Recovery is awaited only in ``acquire``, because the next scenario may need another
+        topology.
 
         Returns:
             A message for each fault that could not be healed.
         """
+        has_run_commands = bool(events_of(CommandRun, self.log.events()))
         self.log.switch(None)
         self._publish_snapshot(judgement)
-        if judgement is not None and not _permits_reuse(judgement, cluster):
+        if has_run_commands or (judgement is not None and not _permits_reuse(judgement, cluster)):
             self.close()
             return []
         problems = cluster.faults.heal_all()
