@@ -12,7 +12,7 @@ import sys
 import threading
 from collections.abc import Callable, Generator, Iterator, Sequence
 from pathlib import Path
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, cast
 
 import pytest
 from _pytest.runner import runtestprotocol
@@ -46,6 +46,7 @@ from fenceline.scenario.names import (
     CONTEXT_FIXTURE,
     FENCELINE,
     GATE,
+    KEPT_SESSION,
     REPEAT,
     is_scenario,
     marker_option,
@@ -133,6 +134,18 @@ def pytest_load_initial_conftests(parser: pytest.Parser, args: list[str]) -> Gen
     result = yield
     add_short_options(parser, args)
     return result
+
+
+@pytest.hookimpl(tryfirst=True)
+def pytest_cmdline_main(config: pytest.Config) -> int | None:
+    """With ``--keep-cluster``, run the session in the process that keeps the cluster."""
+    runs_nothing = any(config.getoption(name, False) for name in ("help", "version", "collectonly"))
+    # The plugins of pytest.main cannot move to another process. The keeper's own sessions have one, and so do replays.
+    if not option(config, "keep-cluster") or runs_nothing or config.invocation_params.plugins:
+        return None
+    from fenceline.lab.keep_option import run_with_keeper
+
+    return run_with_keeper(config)
 
 
 def pytest_configure(config: pytest.Config) -> None:
@@ -519,6 +532,9 @@ def _make_pool(config: pytest.Config) -> ClusterPool:
         tuple(str(Path(path).absolute()) for path in option(config, "deb")),
         option(config, "time-scale"),
     )
+    if kept := config.pluginmanager.get_plugin(KEPT_SESSION):
+        kept.pool.begin_session(options, not option(config, "no-snapshots"), TerminalWriter(config), is_quiet(config))
+        return cast(ClusterPool, kept.pool)
     return ClusterPool(
         options,
         Progress(TerminalWriter(config), is_quiet(config)),
@@ -531,7 +547,7 @@ def _pool_of(config: pytest.Config) -> ClusterPool:
     if _POOL not in config.stash:
         config.stash[_POOL] = _make_pool(config)
         # pytest skips the fixtures' teardown if another plugin fails at the session's end
-        config.add_cleanup(config.stash[_POOL].close)
+        config.add_cleanup(config.stash[_POOL].end_session)
     return config.stash[_POOL]
 
 
@@ -540,7 +556,7 @@ def fenceline_pool(request: pytest.FixtureRequest) -> Iterator[ClusterPool]:
     """The session's cluster pool."""
     pool = _pool_of(request.config)
     yield pool
-    pool.close()
+    pool.end_session()
 
 
 @pytest.fixture
@@ -692,7 +708,7 @@ def pytest_runtestloop_on_full_disk(session: pytest.Session) -> Generator[None, 
 def pytest_sessionfinish(session: pytest.Session) -> Generator[None]:
     """Remove a template. Report in one line that the disk was full when pytest wrote its cache or the JUnit file."""
     if _POOL in session.config.stash:
-        session.config.stash[_POOL].close()
+        session.config.stash[_POOL].end_session()
     try:
         return (yield)
     except OSError as error:

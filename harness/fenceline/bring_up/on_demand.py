@@ -47,6 +47,11 @@ def provisioned(load: Callable[[], Topology], progress: LineWriter) -> Topology:
     return topology
 
 
+def forget_failures() -> None:
+    """Let the next scenario try a playbook or script again that has failed."""
+    _failures.clear()
+
+
 def trusted_key(blank: Topology) -> str:
     """Return the key of the disks of ``blank``. Raise ProvisionError if its ``provision`` is not trusted."""
     assert blank.provision is not None

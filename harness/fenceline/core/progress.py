@@ -22,6 +22,11 @@ class Progress:
         self._start_s = HOST_CLOCK.now()
         self._write_line = write_line or (lambda line: print(line, file=sys.stderr, flush=True))
 
+    def restart(self, write_line: LineWriter, is_quiet: bool) -> None:
+        """Count the seconds from now, and print with ``write_line``."""
+        self.is_quiet, self._write_line = is_quiet, write_line
+        self._start_s = HOST_CLOCK.now()
+
     def mute(self) -> None:
         """Discard all further output."""
         self._write_line = lambda line: None

@@ -21,11 +21,13 @@ import difflib
 import functools
 import importlib
 import pkgutil
+import sys
 import tomllib
+import traceback
 from collections.abc import Callable, Iterator, Mapping
 from importlib.metadata import EntryPoint, entry_points
 from pathlib import Path
-from typing import Generic, TypeVar
+from typing import Any, Generic, TypeVar
 
 from fenceline.core.distribution import DISTRIBUTION
 from fenceline.core.errors import HostError
@@ -43,6 +45,7 @@ GROUPS = {
 }
 
 T = TypeVar("T")
+_REGISTRIES: list[Registry[Any]] = []
 
 
 class Registry(Mapping[str, T], Generic[T]):
@@ -55,8 +58,10 @@ class Registry(Mapping[str, T], Generic[T]):
         self._group = GROUPS[kind]
         self._items: dict[str, T] = {}
         self._sources: dict[str, str] = {}
+        self._importers: dict[str, str] = {}  # the module whose import registered each name
         self._source = ""
         self._loaded = False
+        _REGISTRIES.append(self)
 
     def register(self, name: str, item: T) -> T:
         """Register ``item`` as ``name`` and return it.
@@ -68,7 +73,14 @@ class Registry(Mapping[str, T], Generic[T]):
         if name in self._items:
             raise TypeError(f"the {self.kind} {name!r} is registered twice: by {self._sources[name]} and by {source}")
         self._items[name], self._sources[name] = item, source
+        self._importers[name] = _importing_module()
         return item
+
+    def forget_unless_imported(self) -> None:
+        """Keep only the items that were registered by the import of a module that is still imported."""
+        for name, module in list(self._importers.items()):
+            if module == "__main__" or module not in sys.modules:
+                del self._items[name], self._sources[name], self._importers[name]
 
     def load(self) -> None:
         """Import the group's entry points, once.
@@ -129,6 +141,17 @@ class Registry(Mapping[str, T], Generic[T]):
     def __len__(self) -> int:
         self.load()
         return len(self._items)
+
+
+def forget_registrations() -> None:
+    """Forget what the next pytest session in this process will register again. See ``forget_unless_imported``."""
+    for registry in _REGISTRIES:
+        registry.forget_unless_imported()
+
+
+def _importing_module() -> str:
+    frames = (frame for frame, _ in traceback.walk_stack(sys._getframe()) if frame.f_code.co_name == "<module>")
+    return next((frame.f_globals.get("__name__", "") for frame in frames), "")
 
 
 def import_recursively(name: str) -> list[str]:

@@ -24,7 +24,7 @@ from typing import Any
 from fenceline.core import lock
 from fenceline.core.clock import HOST_CLOCK
 from fenceline.core.errors import ClusterError, FencelineError, HostError
-from fenceline.host.process import send
+from fenceline.host.process import send, wait_exit
 from fenceline.journal.journal import state_dir
 
 NAME = re.compile(r"[A-Za-z0-9][A-Za-z0-9-]{0,30}")
@@ -32,6 +32,7 @@ NAME = re.compile(r"[A-Za-z0-9][A-Za-z0-9-]{0,30}")
 MAX_MESSAGE_BYTES = 4 * 2**20
 #: How many connections may wait to be accepted.
 BACKLOG = 16
+_END_TIMEOUT_S = 180.0
 _SUFFIXES = (".sock", ".json", ".lock")
 
 
@@ -54,6 +55,8 @@ class ClusterInfo:
         namespace: Its network namespace. Empty until it is ready.
         folder: Its scratch folder, which has the SSH key. Empty until it is ready.
         has_own_time: Whether it runs in virtual time, which advances only during a request.
+        kept_until: For a cluster that is kept for pytest, when it ends. ``run`` is pytest's working folder then, and
+            ``ready`` is false during a session.
     """
 
     name: str
@@ -67,6 +70,7 @@ class ClusterInfo:
     namespace: str = ""
     folder: str = ""
     has_own_time: bool = False
+    kept_until: str = ""
 
 
 def clusters_dir() -> Path:
@@ -185,6 +189,44 @@ def _lock_if_dead(name: str) -> Iterator[bool]:
 
 def running_clusters() -> list[ClusterInfo]:
     """Return the clusters whose supervisor is alive, sorted by name. This includes those that are still starting."""
+    return [info for info in _published() if not info.kept_until]
+
+
+def kept_clusters() -> list[ClusterInfo]:
+    """Return the clusters of ``pytest --keep-cluster``. They take no requests, because nobody may change them."""
+    return [info for info in _published() if info.kept_until]
+
+
+def kept_text(info: ClusterInfo) -> str:
+    """Return one line about a kept cluster."""
+    return (
+        f"{info.topology or 'a cluster'} is kept for pytest in {info.run} until {info.kept_until}; "
+        f"to end it now: fenceline cluster down {info.name}"
+    )
+
+
+def end_kept_cluster(info: ClusterInfo) -> None:
+    """Take a kept cluster down, and wait for that.
+
+    Raises:
+        ControlError: If it takes too long.
+    """
+    stop_starting_cluster(info)
+    if not wait_exit(info.pid, _END_TIMEOUT_S):
+        raise ControlError(f"{info.name} has not ended: kill process {info.pid}, and run `fenceline reap`")
+
+
+def connect(name: str) -> socket.socket | None:
+    """Return a connection to the process that holds ``name``, or None if none listens."""
+    sock = socket.socket(socket.AF_UNIX, socket.SOCK_STREAM)
+    with contextlib.suppress(FileNotFoundError, ConnectionError), _short_path(name) as path:
+        sock.connect(path)
+        return sock
+    sock.close()
+    return None
+
+
+def _published() -> list[ClusterInfo]:
     clusters = []
     for path in sorted(clusters_dir().glob("*.json")):
         with _lock_if_dead(path.stem) as dead:

@@ -63,6 +63,11 @@ def yaml_files_near(folders: Iterable[Path]) -> Iterator[Path]:
                 yield Path(path)
 
 
+def forget_listings() -> None:
+    """Read the folders again at the next search."""
+    _files_below.cache_clear()
+
+
 @functools.lru_cache(maxsize=8)  # a session looks each scenario's topology up several times
 def _files_below(top: Path) -> list[tuple[str, str]]:
     """Return (plain name, path) of the user's files below ``top``, the nearest first, up to ``_MAX_SEARCHED``."""

@@ -7,45 +7,27 @@ process. The reports go back to pytest as they would from a pytest-xdist worker.
 from __future__ import annotations
 
 import contextlib
-import re
 import signal
 import warnings
 from collections.abc import Iterator
 from dataclasses import dataclass, field
-from typing import Any, Literal, cast
+from typing import Any, Literal
 
 import pytest
 from _pytest.runner import runtestprotocol
 
 from fenceline.core.errors import FencelineError
 from fenceline.core.repetition import boot_repetition, repetition_seed
-from fenceline.faults import FAULTS
 from fenceline.host.fork import ForkDied, InterruptedWithResult
-from fenceline.judge.registry import all_invariants
 from fenceline.model.load import TopologyError
 from fenceline.report.allure_bridge import adopt_result, current_test
-from fenceline.scenario.feature_checks import step_definitions
 from fenceline.scenario.feature_file import cluster_key, steps_of
+from fenceline.scenario.foreign_code import has_foreign_code, is_interactive, outlasts_scenario
 from fenceline.scenario.gates import gates_of
-from fenceline.scenario.names import CONTEXT_FIXTURE, repetition_of
+from fenceline.scenario.names import is_scenario, repetition_of
 from fenceline.scenario.options import option, project_of
 from fenceline.scenario.pool import ClusterPool
-from fenceline.scenario.step_requirements import reader_for, readings_of, topology_of
-
-#: The steps, fixtures and hooks of other packages may keep state, or check something when they end.
-_STATELESS_PACKAGES = (
-    "fenceline",
-    "_pytest",
-    "pytest_bdd",
-    "pytest_timeout",
-    "xdist",
-    "allure_pytest",
-    "_hypothesis_pytestplugin",
-)
-#: The hooks that would be called in the forked process.
-_FORKED_HOOKS = re.compile(
-    r"pytest_(runtest_(setup|call|teardown|makereport)|pyfunc_call|fixture_\w+|bdd_(before|after|step)_\w+)"
-)
+from fenceline.scenario.step_requirements import topology_of
 
 
 @dataclass
@@ -124,7 +106,7 @@ def _timer_stopped() -> Iterator[float]:
 
 def _prepare_template(item: pytest.Item, nextitem: pytest.Item | None, pool: ClusterPool) -> bool:
     config = item.config
-    if not _can_fork(item):
+    if not _can_fork(item, pool.is_kept):
         return False
     try:
         topology = topology_of(steps_of(item)[:1], project_of(config).topologies, option(config, "release"))
@@ -133,36 +115,26 @@ def _prepare_template(item: pytest.Item, nextitem: pytest.Item | None, pool: Clu
     seed = boot_seed_of(item)
     if topology is None or pool.has_template(topology, seed):
         return topology is not None
-    if nextitem is None or not _can_fork(nextitem):
-        return False
-    if (cluster_key(nextitem), boot_seed_of(nextitem)) != (cluster_key(item), seed):
-        return False
-    return pool.make_template(topology, seed)
+    return _is_needed_again(item, nextitem, pool) and pool.make_template(topology, seed)
 
 
-def _can_fork(item: pytest.Item) -> bool:
+def _is_needed_again(item: pytest.Item, nextitem: pytest.Item | None, pool: ClusterPool) -> bool:
+    if nextitem is None or not is_scenario(nextitem):
+        return pool.is_kept
+    if not _can_fork(nextitem, pool.is_kept):
+        return False
+    return (cluster_key(nextitem), boot_seed_of(nextitem)) == (cluster_key(item), boot_seed_of(item))
+
+
+def _can_fork(item: pytest.Item, is_kept: bool = False) -> bool:
     config = item.config
     if not steps_of(item) or item.get_closest_marker("skip"):
         return False
-    is_interactive = option(config, "keep-on-failure") or config.getoption("usepdb") or config.getoption("trace")
-    if is_interactive or config.getoption("setuponly") or option(config, "rebuild"):
+    if is_interactive(config) or option(config, "keep-on-failure") or option(config, "rebuild"):
         return False
-    fixtures = (
-        definition.func
-        for name in (*cast(pytest.Function, item).fixturenames, CONTEXT_FIXTURE, "fenceline_pool")
-        for definition in item.session._fixturemanager.getfixturedefs(name, item) or ()
-    )
-    reader = reader_for(steps_of(item), step_definitions(), project_of(config).topologies)
-    steps = (reading.definition.step_func for _, reading in readings_of(steps_of(item), reader))
-    hooks = (
-        implementation.function
-        for name, hook in vars(config.hook).items()
-        if _FORKED_HOOKS.fullmatch(name)
-        for implementation in hook.get_hookimpls()
-    )
-    # Fenceline generates the steps of a project's faults, and any invariant is checked.
-    code = (*fixtures, *steps, *hooks, *FAULTS.values(), *(invariant.check for invariant in all_invariants()))
-    return all(each.__module__.partition(".")[0] in _STATELESS_PACKAGES for each in code)
+    # What the project's own steps store is lost with the process, which is harmless if nothing can look at it later.
+    is_alone = is_kept and len(item.session.items) == 1 and not outlasts_scenario(item)
+    return is_alone or not has_foreign_code(item)
 
 
 def _run(item: pytest.Item, timeout_s: float) -> _Result:

@@ -18,6 +18,8 @@ GATE = "percentile_gate"
 CONTEXT_FIXTURE = "fenceline_context"
 #: The name of the marker and of the fixture of the Python API. Each scenario of a feature file has the marker too.
 FENCELINE = "fenceline"
+#: The name of the plugin that a session has if it runs in the process that keeps its cluster.
+KEPT_SESSION = "fenceline-kept-session"
 #: The message for a second step that brings a topology up.
 SECOND_TOPOLOGY = "a scenario has one cluster, which is up already: remove one of the two steps, or write two scenarios"
 

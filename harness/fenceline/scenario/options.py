@@ -42,6 +42,12 @@ def _parse_time_budget(text: str) -> float:
         raise argparse.ArgumentTypeError(str(error)) from None
 
 
+def _parse_keep_time(text: str) -> float:
+    if not 0 < (seconds := _parse_time_budget(text)) <= 8 * 3600:
+        raise argparse.ArgumentTypeError(f"a cluster cannot be kept for {text}: write a time of up to 8h")
+    return seconds
+
+
 _OPTIONS: dict[str, dict[str, Any]] = {
     "driver": {
         "choices": (*drivers.driver_names(), ATTACH),
@@ -139,6 +145,11 @@ _OPTIONS: dict[str, dict[str, Any]] = {
     "keep-on-failure": {
         "action": "store_true",
         "help": "after a scenario that did not pass, leave its cluster running and wait for `fenceline cluster down`",
+    },
+    "keep-cluster": {
+        "type": _parse_keep_time,
+        "metavar": "TIME",
+        "help": "keep the last cluster for this time, such as 15min; the next pytest with this option starts from it",
     },
     "rebuild": {"action": "store_true", "help": "build a new cluster for every scenario"},
     "no-snapshots": {

@@ -43,6 +43,9 @@ class ClusterPool:
     longer reproducible from their seeds. ``snapshots`` allows snapshots and templates in place of booting.
     """
 
+    #: Whether the cluster outlasts the pytest session.
+    is_kept = False
+
     def __init__(
         self,
         options: ClusterOptions,
@@ -319,6 +322,10 @@ class ClusterPool:
         if problems or not is_kept or not cast(ProvisionedCluster, cluster).guests.have_initial_images:
             self.close()
         return problems
+
+    def end_session(self) -> None:
+        """Called when pytest has no further scenario. Idempotent."""
+        self.close()
 
     def close(self) -> None:
         """Take the cluster down, and remove the run of a template."""

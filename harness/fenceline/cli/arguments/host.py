@@ -132,4 +132,4 @@ def _add_transfer(image: Commands) -> None:
 
 
 def add_reap(commands: Commands) -> None:
-    commands.add("reap", lazy("host", "reap"), "remove the machines and networks of runs that were killed")
+    commands.add("reap", lazy("host", "reap"), "remove the machines and networks of killed runs, and kept clusters")

@@ -16,7 +16,7 @@ from fenceline.core.errors import ClusterError, HostError
 from fenceline.core.paths import confined
 from fenceline.core.progress import Progress
 from fenceline.core.project import current_project
-from fenceline.core.terminal import FORMATTING
+from fenceline.core.terminal import FORMATTING, one_line
 from fenceline.lab import control
 
 if TYPE_CHECKING:
@@ -116,10 +116,19 @@ def advance(args: argparse.Namespace) -> int:
 
 
 def status(args: argparse.Namespace) -> int:
-    """Print a cluster's status."""
+    """Print a cluster's status, after a line for each cluster that is kept for pytest."""
+    kept = [] if args.json else _kept_clusters(args.cluster)
+    for info in kept:
+        print(one_line(control.kept_text(info)))
+    if kept and (args.cluster or not control.running_clusters()):
+        return 0
     cluster_status = control.request(control.find(args.cluster), "status")
     print(json.dumps(cluster_status, indent=2) if args.json else status_text(cluster_status))
     return 0
+
+
+def _kept_clusters(name: str | None) -> list[control.ClusterInfo]:
+    return [info for info in control.kept_clusters() if name in (None, info.name)]
 
 
 def _cluster_of_node(args: argparse.Namespace) -> tuple[control.ClusterInfo, Path]:
@@ -162,18 +171,25 @@ def _write(text: bytes) -> None:
 
 def down(args: argparse.Namespace) -> int:
     """Take clusters down, and print their verdicts."""
+    kept = _kept_clusters(args.cluster)
     if args.all:
         if args.cluster:
             raise ClusterError("down: name a cluster or give --all, not both")
-        chosen = control.running_clusters()
+        chosen = [*control.running_clusters(), *kept]
         if not chosen:
             print("no cluster is up")
+    elif len(kept) == 1 and (args.cluster or not control.running_clusters()):
+        chosen = kept
     else:
         chosen = [control.find(args.cluster)]
     return max([_down(info) for info in chosen], default=0)
 
 
 def _down(info: control.ClusterInfo) -> int:
+    if info.kept_until:
+        control.end_kept_cluster(info)
+        print(f"{info.name} has been taken down")
+        return 0
     if not info.ready:
         # It has no socket yet. On SIGTERM it cleans up and informs the waiting `fenceline cluster up`.
         control.stop_starting_cluster(info)

@@ -210,12 +210,16 @@ def image_import(args: argparse.Namespace) -> int:
 
 
 def reap(args: argparse.Namespace) -> int:
-    """Remove what killed runs have left."""
+    """Remove what killed runs have left, and the clusters that wait for the next pytest."""
     from fenceline.attach.cleanup import undo_actions
     from fenceline.core.progress import Progress
     from fenceline.machines.reaper import reap as reap_journals
 
     removed = [f"cluster {name}: its name and socket" for name in control.remove_dead()]
+    for info in control.kept_clusters():
+        if info.ready:
+            control.end_kept_cluster(info)
+            removed.append(f"cluster {info.name}: {info.topology}, which was kept for pytest")
     problems = []
     alive = 0
     for result in reap_journals(remote_actions=undo_actions(Progress(log_progress))):
