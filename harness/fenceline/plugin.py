@@ -408,16 +408,25 @@ def _marker_problem(item: pytest.Item) -> str | None:
 
 
 @pytest.hookimpl(tryfirst=True)
-def pytest_runtestloop(session: pytest.Session) -> None:
-    """If scenarios were collected and need root, restart pytest as root of a user namespace."""
-    if (
-        not session.config.option.collectonly
-        and not hasattr(session.config, "workerinput")
-        and any(map(is_scenario, session.items))
-    ):
-        _check_host(session.config)
-        _enter_user_namespace(session.config)
-        _move_private_files(session.config)
+def pytest_runtestloop(session: pytest.Session) -> bool | None:
+    """If scenarios were collected and need root, restart pytest as root of a user namespace. Use idle cores."""
+    config = session.config
+    if config.option.collectonly or hasattr(config, "workerinput") or not any(map(is_scenario, session.items)):
+        return None
+    _check_host(config)
+    _enter_user_namespace(config)
+    _move_private_files(config)
+    if len(session.items) == 1 or _remote_target(config) or _is_attached(config):
+        return None
+    from fenceline.scenario.parallel import run_in_parallel, workers_for
+
+    if (workers := workers_for(session)) == 1:
+        return None
+    if config.get_verbosity() >= 0:
+        config.get_terminal_writer().line(f"fenceline: {workers} clusters at a time; -n 0 runs one")
+    config.stash[_WORKERS] = []
+    run_in_parallel(session, workers)
+    return True
 
 
 def _move_private_files(config: pytest.Config) -> None:

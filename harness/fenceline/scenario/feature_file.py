@@ -112,12 +112,12 @@ def _register_steps(collector: pytest.Collector) -> None:
 
 
 def group_by_cluster(items: Iterable[pytest.Item]) -> Iterator[pytest.Item]:
-    """Yield ``items`` so that the scenarios of a feature file that use the same cluster are adjacent.
+    """Yield ``items`` so that the scenarios in feature files that use the same cluster are adjacent.
 
     Building a new cluster takes most of the time of a short scenario.
     """
-    for parent, siblings in groupby(items, lambda item: item.parent):
-        if isinstance(parent, FeatureFile):
+    for is_gherkin, siblings in groupby(items, lambda item: isinstance(item.parent, FeatureFile)):
+        if is_gherkin:
             seen: dict[Any, int] = {}
             yield from sorted(siblings, key=lambda item: seen.setdefault(cluster_key(item), len(seen)))
         else:
