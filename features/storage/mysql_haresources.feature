@@ -2,9 +2,16 @@ Feature: MySQL pair on Heartbeat and DRBD
   haresources lists drbddisk, the file system, the address and the database's init script. The cluster has a ping group
   with ipfail and no STONITH. Heartbeat monitors only nodes, so it does not recover a service that stops or hangs.
 
+  # At DRBD's default rate, the old master's resync would take three minutes. No check depends on that.
   @storage @acceptance
   Scenario: MySQL fails over when the master loses power
-    Given the topology "mysql-drbd-heartbeat" is up and "mysql" is answering
+    Given the topology "mysql-drbd-heartbeat" is up and "mysql" is answering, with
+      """
+      storage:
+        drbd:
+          - {name: r, size: 256M, filesystem: ext3, protocol: C, shared_secret: true, timeout: 2s, connect_int: 3s,
+             ping_int: 3s, resync_rate: 10M}
+      """
     When 50 records have been acknowledged by "mysql" within 30 seconds
     And the power of the active node is cut
     Then "mysql" relocates to the standby within 30 seconds
