@@ -39,6 +39,7 @@ nav:
       - how-to/maintainers.md
   - Run it every day:
       - how-to/ci.md
+      - how-to/speed.md
       - how-to/chaos.md
       - how-to/allure.md
   - Choose a host:
