@@ -5,6 +5,10 @@ from __future__ import annotations
 import ast
 import hashlib
 import io
+import os
+import re
+import shutil
+import subprocess
 from pathlib import Path
 
 import pycdlib
@@ -12,7 +16,7 @@ import pytest
 import yaml
 
 import fenceline
-from fenceline.guest.cloud_init import write_nocloud_disk
+from fenceline.guest.cloud_init import cloud_seed_disk, write_nocloud_disk
 from fenceline.guest.ssh import KeyPair
 from fenceline.machines.image.cloud_image import find_cloud_image
 from fenceline.machines.image.rootfs import ImageError
@@ -47,6 +51,46 @@ def test_cloud_init_gets_the_name_the_addresses_and_a_login(tmp_path):
     assert sorted(card["addresses"][0] for card in cards) == ["10.9.0.11/24", "192.168.50.11/24"]
     assert read("user-data")["users"][0]["ssh_authorized_keys"][0].endswith(key.public)
     disk.close()
+
+
+def blank(nodes, guest):
+    networks = {"front": {"role": "service", "subnet": "192.168.50.0/24"}}
+    networks["back"] = {"role": "management", "subnet": "10.9.0.0/24"}
+    raw = {"name": "el", "guest": guest, "nodes": nodes, "networks": networks, "provision": {"script": "/build.sh"}}
+    return parse_topology(blank_form(raw), "a test")
+
+
+@pytest.mark.parametrize("python", ["usr/libexec/platform-python", "usr/bin/python3"])
+def test_the_link_to_python_works_at_every_boot(tmp_path, python):
+    for folder in ("usr/bin", "usr/libexec"):
+        (tmp_path / folder).mkdir(parents=True)
+    for tool in ("mkdir", "ln", "readlink"):
+        (tmp_path / "usr/bin" / tool).symlink_to(shutil.which(tool))
+    shutil.copy(shutil.which("true"), tmp_path / python)
+    setup = cloud_seed_disk(blank({"el1": {}}, {"image": "/cloud.qcow2"}), "el1", {}).setup
+    script = "\n".join(line for line in setup if "PATH=" in line or "/etc/fenceline/bin" in line)
+    script = re.sub(r"(?<=[ =:])/", f"{tmp_path}/", script)
+    for _ in range(3):
+        subprocess.run(["sh", "-c", script], cwd=tmp_path, check=True)
+        assert (tmp_path / "etc/fenceline/bin/python3").samefile(tmp_path / python)
+
+
+def test_a_cloud_image_gets_enough_memory_for_enterprise_linux():
+    nodes = {"el1": {}, "el2": {"memory": "1G"}, "deb": {"guest": {"release": "trixie"}}, "app": {"role": "client"}}
+    topology = blank(nodes, {"image": "/cloud.qcow2"})
+    assert [node.memory >> 20 for node in topology.nodes.values()] == [2048, 1024, 1024, 2048]
+    topology = blank({"el1": {"guest": {"image": "/cloud.qcow2"}}, "deb": {}, "app": {"role": "client"}}, {})
+    assert [node.memory >> 20 for node in topology.nodes.values()] == [2048, 1024, 512]
+
+
+@pytest.mark.parametrize(("missing", "line"), [("sch_netem", "WARNING  no sch_netem: "), ("x", "OK       sch_netem")])
+def test_the_check_of_an_image_looks_for_netem(tmp_path, missing, line):
+    for name, script in {"modprobe": f'[ "$1" != {missing} ]', "tc": "", "stty": "", "ip": ""}.items():
+        (tmp_path / name).write_text(f"#!/bin/sh\n{script}\n")
+        (tmp_path / name).chmod(0o755)
+    environment = {"PATH": f"{tmp_path}:{os.environ['PATH']}"}
+    done = subprocess.run(["sh", PACKAGE / "provision/check-image.sh"], env=environment, capture_output=True, text=True)
+    assert line in done.stdout
 
 
 def test_a_download_is_kept_only_if_it_has_the_checksum(tmp_path, monkeypatch):

@@ -21,7 +21,7 @@ from fenceline.core.cache import has_sizes
 from fenceline.core.distribution import DISTRIBUTION
 from fenceline.core.places import cache_dir
 from fenceline.model.guest import CLOUD_KEY_PREFIX
-from fenceline.model.provision import Provision
+from fenceline.model.provision import OWN_CLIENT, Provision
 from fenceline.model.stack import default_stack
 from fenceline.model.strict import Strict
 from fenceline.model.topology import Topology
@@ -29,6 +29,7 @@ from fenceline.model.topology import Topology
 RESULT = "result.json"
 _FORMAT = 5  # increase it when the layout of a result, or what discovery writes into it, changes
 _MEMBER_MEMORY = "1G"  # with 512M, the kernel kills Corosync when pcsd runs too
+_CLOUD_IMAGE_MEMORY = "2G"  # Enterprise Linux 9 asks for up to 1.5 GiB, before any cluster software
 _RECIPE = Path(__file__).parents[1] / "machines" / "recipe"
 #: What a project has beside a playbook in its top folder. Hidden folders there are left out too.
 _PROJECT_FILES = (
@@ -186,15 +187,25 @@ def provision_key(blank: Topology) -> str:
 
 
 def with_default_memory(raw: dict[str, Any]) -> dict[str, Any]:
-    """Return the unvalidated topology ``raw`` with a larger default for the memory of the members."""
-    if not isinstance(nodes := raw.get("nodes"), dict):
+    """Return the unvalidated topology ``raw`` with a larger default for the memory of members and cloud images."""
+    if not isinstance(raw.get("nodes"), dict):
         return raw
-    members = {
-        name: node
-        for name, node in nodes.items()
-        if isinstance(node, dict) and node.get("role", "cluster") == "cluster"
-    }
-    return raw | {"nodes": nodes | {name: {"memory": _MEMBER_MEMORY} | node for name, node in members.items()}}
+    nodes = dict(raw["nodes"])
+    for name, node in raw["nodes"].items():
+        if not isinstance(node, dict):
+            continue
+        role = node.get("role", "cluster")
+        if role != "storage" and name != OWN_CLIENT and _has_image(raw.get("guest"), node.get("guest")):
+            nodes[name] = {"memory": _CLOUD_IMAGE_MEMORY} | node
+        elif role == "cluster":
+            nodes[name] = {"memory": _MEMBER_MEMORY} | node
+    return raw | {"nodes": nodes}
+
+
+def _has_image(common: object, own: object) -> bool:
+    """Return whether a node's unvalidated guest ``own`` has an image when it is merged over the ``common`` one."""
+    guest = own if isinstance(own, dict) and own.keys() - {"debs"} else common
+    return isinstance(guest, dict) and bool(guest.get("image"))
 
 
 def blank_form(raw: dict[str, Any]) -> dict[str, Any]:

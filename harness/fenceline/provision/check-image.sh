@@ -12,5 +12,6 @@ needs "a second serial port, for the agent's reports" 'stty -F /dev/ttyS1'
 for program in journalctl ip ss pgrep ps timeout setsid findmnt lsblk; do needs $program "command -v $program"; done
 offers "watchdog device" 'modprobe i6300esb; [ -e /dev/watchdog ]' "SBD and Patroni need softdog"
 offers tc 'command -v tc' "let the playbook install it, for the faults that delay packets"
+offers sch_netem 'modprobe sch_netem' "let the playbook install the package that has it (Enterprise Linux: kernel-modules-extra), for the faults that delay packets"
 offers stress-ng 'command -v stress-ng' "let the playbook install it, for the faults memory-pressure and io-load"
 exit $status
