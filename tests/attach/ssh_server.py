@@ -1,5 +1,6 @@
 """An SSH server for one connection on its standard input, as a ProxyCommand. Its argument is its private key."""
 
+import os
 import socket
 import subprocess
 import sys
@@ -41,8 +42,16 @@ def run(channel, command):
     channel.close()
 
 
+def copy(source, target):
+    while data := os.read(source, 65536):
+        os.write(target, data)
+    os._exit(0)
+
+
 if __name__ == "__main__":
-    transport = paramiko.Transport(socket.socket(fileno=0))
+    ours, theirs = socket.socketpair()  # ssh gives a proxy two pipes
+    threading.Thread(target=copy, args=(0, theirs.fileno()), daemon=True).start()
+    transport = paramiko.Transport(ours)
     transport.add_server_key(paramiko.Ed25519Key.from_private_key_file(sys.argv[1]))
-    transport.start_server(server=Server())
-    transport.join(60)
+    transport.start_server(threading.Event(), Server())
+    copy(theirs.fileno(), 1)

@@ -18,7 +18,7 @@ from tests.attach.ssh_helpers import host_key  # noqa: F401  (a fixture)
         ("gone", None, r"gone is unreachable \(No route to host\): check that `ssh gone` works"),
         ("unknown", None, "is not in known_hosts"),
         ("replaced", None, "differs from the one in known_hosts"),
-        ("revoked", None, "the host key of revoked"),
+        ("revoked", None, "the host key of revoked .* is revoked"),
         ("node", KEY, "node has another host key .* than the one in attach.yaml"),
         ("stranger@node", None, "stranger@node refuses the login"),
     ],

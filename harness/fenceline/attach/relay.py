@@ -2,17 +2,17 @@
 
 from __future__ import annotations
 
+import contextlib
 import hashlib
 import itertools
 import json
 import math
 import shlex
+import socket
 import threading
 from collections.abc import Sequence
 from pathlib import Path
 from typing import Any
-
-import paramiko
 
 from fenceline.attach.audit import AuditLog
 from fenceline.attach.settings import FILE, AttachError, WrongMachine
@@ -20,7 +20,7 @@ from fenceline.attach.ssh import Connection
 from fenceline.core.clock import HOST_CLOCK, Clock, Flag
 from fenceline.core.errors import MachineError, Timeout
 from fenceline.core.terminal import one_line
-from fenceline.guest.python import FIND_PYTHON
+from fenceline.guest.python import PYTHON_COMMAND
 from fenceline.guest.ssh import Result, wait_until_reachable
 from fenceline.model.documents import parse_json
 
@@ -31,7 +31,7 @@ _MAX_REPLY_BYTES = 64 << 20
 _NO_PYTHON, _NO_SUDO = "fenceline: no python", "fenceline: no sudo"
 #: $1 says whether root is needed. sudo would remove SSH_CONNECTION from the environment.
 _START_SCRIPT = (
-    f"python=$({FIND_PYTHON}) || {{ echo {_NO_PYTHON} >&2; exit; }}; "
+    f"python=$({PYTHON_COMMAND}) || {{ echo {_NO_PYTHON} >&2; exit; }}; "
     f'sudo=; [ -z "$1" ] || [ "$(id -u)" = 0 ] || sudo="sudo -n"; '
     f'$sudo "$python" -S -c "import json, sys; exec(json.loads(sys.stdin.readline()))" "$SSH_CONNECTION" '
     f"|| $sudo true || echo {_NO_SUDO} >&2"
@@ -73,19 +73,13 @@ class Relay:
     def __init__(
         self, destination: str, host_key: str | None, timeout_s: float = CONNECT_TIMEOUT_S, needs_root: bool = True
     ) -> None:
-        self._connection = Connection(destination, host_key, timeout_s)
+        command = shlex.join(["sh", "-c", _START_SCRIPT, "sh", "root" if needs_root else ""])
+        self._connection = Connection(destination, host_key, timeout_s, command)
         self.host_key = self._connection.host_key
         self._numbers, self._lock, self.is_closed = itertools.count(1), threading.Lock(), False
         hello = Request()
         self._open_requests = {0: hello}
-        try:
-            self._channel = self._connection.transport.open_session(timeout=_START_TIMEOUT_S)
-            self._channel.exec_command(shlex.join(["sh", "-c", _START_SCRIPT, "sh", "root" if needs_root else ""]))
-        except (paramiko.SSHException, EOFError, OSError) as error:
-            self._connection.close()
-            raise AttachError(
-                f"{destination} runs no command ({error}): check that `ssh {destination}` works"
-            ) from None
+        self._output = self._connection.stream.makefile("rb")
         HOST_CLOCK.thread(self._read_replies, f"relay of {destination}")
         self._write(_PROGRAM.read_text())
         hello.has_ended.wait(_START_TIMEOUT_S)
@@ -95,9 +89,9 @@ class Relay:
             self.client_address, _, self.server_address, port = hello.reply["ssh"].split()
             self.ssh_port = int(port)
         except (AssertionError, AttributeError, KeyError, ValueError):
-            errors = self._channel.recv_stderr(4096) if self._channel.recv_stderr_ready() else b""
+            errors = self._connection.errors()
             self.close()
-            raise AttachError(_explain_failed_start(destination, errors.decode(errors="replace"))) from None
+            raise AttachError(_explain_failed_start(destination, errors)) from None
 
     def send(self, operation: str, **arguments: Any) -> Request:
         """Send a request without waiting for its reply."""
@@ -111,12 +105,12 @@ class Relay:
     def _write(self, value: object) -> None:
         try:
             with self._lock:
-                self._channel.sendall(json.dumps(value).encode() + b"\n")
-        except (paramiko.SSHException, EOFError, OSError):
-            self.close()
+                self._connection.stream.sendall(json.dumps(value).encode() + b"\n", socket.MSG_NOSIGNAL)
+        except OSError:
+            self.is_closed = True
 
     def _read_replies(self) -> None:
-        with self._channel.makefile("rb") as output:
+        with self._output as output, contextlib.suppress(OSError):
             while line := output.readline(_MAX_REPLY_BYTES):
                 try:
                     reply = parse_json(line)
@@ -141,7 +135,8 @@ class Relay:
 def _explain_failed_start(destination: str, errors: str) -> str:
     if _NO_PYTHON in errors:
         return f"{destination} has no Python: install python3 there"
-    cause = one_line(next(iter(errors.strip().splitlines()), "no answer"))
+    lines = [line for line in errors.splitlines() if line.strip() and line != _NO_SUDO]
+    cause = one_line(lines[-1][-300:]) if lines else "no answer"  # a jump host's banner may come first
     if _NO_SUDO in errors:
         return (
             f"{destination} cannot become root ({cause}): log in as root, or let this user run sudo without a "
