@@ -48,10 +48,10 @@ fencing:
   pdus:
     pdu-a: {outlets: {1: rs-01, 2: rs-02}}
     pdu-b: {outlets: {1: rs-01, 2: rs-02}}
-  # Give up on a dead BMC after this time, instead of the full stonith-timeout.
+  # Give up on a dead BMC after this time. Under Pacemaker, an agent ignores its own login_timeout and power_timeout.
   timeout: 20s
   extra:
-    ipmi: {login_timeout: 2, power_timeout: 5, pcmk_reboot_retries: 1, pcmk_off_retries: 1}
+    ipmi: {pcmk_reboot_retries: 1, pcmk_off_retries: 1}
   # In a split both nodes fence. The delay favours the node that runs the service.
   priority_delay: 4s
 

@@ -2,13 +2,14 @@
 
 from __future__ import annotations
 
+import shlex
 from types import SimpleNamespace
 from unittest.mock import MagicMock
 from xml.etree import ElementTree as ET
 
 import pytest
 
-from fenceline.attach import cleanup, device_checks, machine
+from fenceline.attach import cleanup, device_checks, fencer, machine
 from fenceline.attach.audit import AuditLog
 from fenceline.attach.cluster import AttachedCluster
 from fenceline.attach.device_proof import UnprovedDevices
@@ -30,6 +31,7 @@ from tests.attach.sample import settings
 from tests.attach.stub_nodes import StubSession
 from tests.judge.logs import green
 
+AGENT_CALL = shlex.join(fencer.command("fence_"))
 STOPPED = '<meta_attributes id="m"><nvpair name="target-role" value="Stopped"/></meta_attributes>'
 
 
@@ -110,7 +112,7 @@ def test_a_dry_run_names_the_devices_and_runs_none(cluster, tmp_path, monkeypatc
     monkeypatch.setattr(live_pool, "AttachedCluster", lambda *_: cluster)
     targets = live_pool.LivePool(Project.of(tmp_path, []), Progress(print)).describe_targets()
     assert all(text in targets for text in ("root@node22", "ip=10.0.0.2): proved", "nginx"))
-    assert not any(line.startswith("fence_") for node in cluster.nodes.values() for line in node.session.commands)
+    assert not any(line.startswith(AGENT_CALL) for node in cluster.nodes.values() for line in node.session.commands)
 
 
 @pytest.mark.parametrize("is_only_the_clusters", [False, True])
@@ -124,7 +126,7 @@ def test_nothing_runs_while_a_device_is_unproved(cluster, is_only_the_clusters):
         begin(cluster)
     cluster.down()
     assert list(error.value.entries) == ["rs-02"]
-    assert not any(line.startswith("fence_") for node in cluster.nodes.values() for line in node.session.commands)
+    assert not any(line.startswith(AGENT_CALL) for node in cluster.nodes.values() for line in node.session.commands)
 
 
 def test_a_cut_that_misses_its_node_is_undone_stops_the_run_and_fails(cluster, tmp_path):

@@ -79,7 +79,8 @@ def _switch_on(entry: Entry, progress: Progress) -> str:
             switch = PowerSwitch.on_controller(node, power, audit)
         else:
             members = _running_members(settings, audit, sessions, progress)
-            switch = PowerSwitch(node, [FenceDevice(**entry.undo["device"])], lambda: members, audit)
+            devices = [FenceDevice(**entry.undo["device"])]
+            switch = PowerSwitch(node, devices, lambda: members, audit, settings.nodes[node].name)
         [device] = switch.devices
         return one_line(f"the power cut by {device} (it is switched on)") if switch.restore(device) else ""
 

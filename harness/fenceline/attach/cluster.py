@@ -170,7 +170,10 @@ class AttachedCluster(Cluster):
         for name, node in self.nodes.items():
             power = node.settings.power
             node.switches = [PowerSwitch.on_controller(name, power, self._audit)] if power else []
-            node.switches += [PowerSwitch(name, level, self._reachable_sessions, self._audit) for level in levels[name]]
+            node.switches += [
+                PowerSwitch(name, level, self._reachable_sessions, self._audit, node.settings.name)
+                for level in levels[name]
+            ]
         problems = shared_device_problems({name: node.devices for name, node in self.nodes.items()})
         problems += [text for node in self.nodes.values() for text in wrong_bmc_problems(node.session, node.devices)]
         if not problems:

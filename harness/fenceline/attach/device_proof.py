@@ -40,7 +40,7 @@ _AGENTS = {
 }
 _OLD_NAMES = {"ipaddr": "ip", "login": "username", "passwd": "password"}
 #: Parameters that have no say in which machine is switched. Any other one may.
-_IRRELEVANT = re.compile(r"timeout|wait|retry|delay|verbose|debug|quiet")
+_IRRELEVANT = re.compile(r"timeout|wait|retry|delay|verbose|debug|quiet|^pcmk_")
 
 
 class UnprovedDevices(AttachError):

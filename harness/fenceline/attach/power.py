@@ -5,19 +5,22 @@ from __future__ import annotations
 import os
 import shlex
 import shutil
+import signal
 import subprocess
 from collections.abc import Callable, Sequence
 
+from fenceline.attach import fencer
 from fenceline.attach.audit import AuditLog
 from fenceline.attach.relay import RelaySession
 from fenceline.attach.settings import FILE, AttachError, PowerAgent
-from fenceline.core.errors import FencelineError, MachineError
+from fenceline.core.clock import HOST_CLOCK
+from fenceline.core.errors import FencelineError, MachineError, Timeout
 from fenceline.core.masking import is_secret
 from fenceline.core.places import search_path
 from fenceline.core.terminal import one_line
+from fenceline.core.wait import Deadline
 from fenceline.stacks.attached import FenceDevice
 
-_TIMEOUT_S = 120.0
 #: A node gives each undo script 20 s.
 _SCRIPT_TIMEOUT_S = 12
 _STATUS_OFF = 2
@@ -28,7 +31,8 @@ class PowerSwitch:
     """The fence ``devices`` that together switch ``node``. All methods raise ``MachineError`` if a device fails.
 
     ``peers`` returns the members that can run the agents now. If it is None, they run on the controller. Only the
-    user's own parameters may be used there: those of a cluster can name programs.
+    user's own parameters may be used there: those of a cluster can name programs. ``member_name`` is the node's name
+    in the cluster's configuration.
     """
 
     def __init__(
@@ -37,9 +41,10 @@ class PowerSwitch:
         devices: Sequence[FenceDevice],
         peers: Callable[[], list[RelaySession]] | None,
         audit: AuditLog,
+        member_name: str = "",
     ) -> None:
         self.devices, self.runs_on_controller = devices, peers is None
-        self._node, self._peers, self._audit = node, peers, audit
+        self._node, self._peers, self._audit, self._member_name = node, peers, audit, member_name
 
     @staticmethod
     def on_controller(node: str, power: PowerAgent, audit: AuditLog) -> PowerSwitch:
@@ -74,7 +79,7 @@ class PowerSwitch:
         Failures are ignored, because many servers cannot reach their own BMC.
         """
         return "".join(
-            f"timeout {_SCRIPT_TIMEOUT_S} {shlex.quote(device.agent)} >/dev/null 2>&1 <<'END' &\n"
+            f"timeout {_SCRIPT_TIMEOUT_S} {shlex.join(fencer.command(device.agent))} >/dev/null 2>&1 <<'END' &\n"
             f"{self._input(device, 'on', session)}END\n"
             for device in self.devices
         )
@@ -95,7 +100,7 @@ class PowerSwitch:
         return parameters
 
     def _input(self, device: FenceDevice, action: str, peer: RelaySession | None) -> str:
-        parameters = self.parameters(device, peer) | {"action": action}
+        parameters = fencer.agent_input(self.parameters(device, peer), action, self._member_name)
         return "".join(f"{name}={one_line(value)}\n" for name, value in parameters.items())
 
     def _runners(self, may_use_node: bool) -> Sequence[RelaySession | None]:
@@ -105,22 +110,38 @@ class PowerSwitch:
         return sorted(peers, key=lambda peer: peer.node == self._node)
 
     def _run(self, device: FenceDevice, action: str, may_use_node: bool = False) -> int:
-        problem = "no other member is running to try it"
+        problem, remedy = "no other member is running to try it", "check its address, user name and password"
+        timeout_s = fencer.timeout_s(device.parameters, action)
         for peer in self._runners(may_use_node):
             try:
-                status, output = self._run_agent(peer, device.agent, self._input(device, action, peer))
+                status, output = self._run_with_retries(peer, device, action, timeout_s)
             except AttachError:
                 raise
+            except Timeout:
+                status, output = -1, f"no result within {timeout_s:g} s"
+                remedy = f"check its address, and raise its pcmk_{action}_timeout if it is only slow"
             except FencelineError as error:
                 status, output = -1, error.message
-            if status == 0 or (action, status) == ("status", _STATUS_OFF):
+            if _is_success(action, status):
                 return status
             last_line = self._audit.masked(output.strip().rpartition("\n")[2][-200:])
             problem = f"{device.agent} on {peer.node if peer else 'the controller'}: {last_line or f'status {status}'}"
         raise MachineError(
-            f"the fence device of {self._node} ({device.name}) does not answer to '{action}' ({problem}): check its "
-            "address, user name and password"
+            f"the fence device of {self._node} ({device.name}) does not answer to '{action}' ({problem}): {remedy}"
         )
+
+    def _run_with_retries(
+        self, peer: RelaySession | None, device: FenceDevice, action: str, timeout_s: float
+    ) -> tuple[int, str]:
+        text, deadline = self._input(device, action, peer), Deadline(HOST_CLOCK, timeout_s)
+        status, output = self._run_agent(peer, device.agent, text, timeout_s)
+        for _ in range(fencer.attempts(device.parameters, action) - 1):
+            is_too_late = deadline.elapsed_s + fencer.RETRY_DELAY_S > fencer.RETRY_SHARE * timeout_s
+            if _is_success(action, status) or status < 0 or is_too_late:  # negative: the agent did not run
+                break
+            HOST_CLOCK.sleep(fencer.RETRY_DELAY_S)
+            status, output = self._run_agent(peer, device.agent, text, deadline.remaining_s)
+        return status, output
 
     def _value(self, name: str, value: str) -> str:
         is_variable = self.runs_on_controller and value.startswith(_FROM_ENVIRONMENT)
@@ -133,16 +154,21 @@ class PowerSwitch:
             self._audit.add_secret(value)
         return value
 
-    def _run_agent(self, peer: RelaySession | None, agent: str, text: str) -> tuple[int, str]:
+    def _run_agent(self, peer: RelaySession | None, agent: str, text: str, timeout_s: float) -> tuple[int, str]:
+        """Return the agent's exit status and its message. Raise ``Timeout`` after ``timeout_s``."""
         if peer is not None:
-            remote = peer.run([agent], _TIMEOUT_S, check=False, text=text)
+            remote = peer.run(fencer.command(agent), timeout_s, check=False, text=text)
             return remote.status, remote.err or remote.out
         path = shutil.which(agent, path=search_path())
         if path is None:
             return -1, "it is not installed: apt-get install fence-agents"
         self._audit.record("controller", agent, text)
-        try:
-            local = subprocess.run([path], input=text, capture_output=True, text=True, timeout=_TIMEOUT_S, check=False)
-        except subprocess.TimeoutExpired:
-            return -1, f"no result within {_TIMEOUT_S:g} s"
+        command = ["timeout", "--signal=KILL", f"{timeout_s:.3f}", *fencer.command(path)]  # it kills ipmitool too
+        local = subprocess.run(command, input=text, capture_output=True, text=True, check=False)
+        if local.returncode == -signal.SIGKILL:
+            raise Timeout(f"{agent} did not end within {timeout_s:g} s", timeout_s)
         return local.returncode, local.stderr or local.stdout
+
+
+def _is_success(action: str, status: int) -> bool:
+    return status == 0 or (action, status) == ("status", _STATUS_OFF)

@@ -32,7 +32,7 @@ def test_levels_of_a_bmc_and_two_units():
     assert outlet.get("type") == "fence_apc_snmp"
     assert (settings["ip"], settings["port"], settings["pcmk_host_list"]) == ("10.77.4.102", "2", "rs-02")
     assert locations(root, "fence-rs-02-pdu-b-2") == {"rs-02": "-INFINITY"}
-    assert pairs(primitive(root, "fence-rs-01"))["login_timeout"] == "2"
+    assert pairs(primitive(root, "fence-rs-01"))["pcmk_off_retries"] == "1"
     assert pairs(root.find(".//crm_config"))["priority-fencing-delay"] == "4s"
     assert [child.tag for child in root.find("configuration")] == [
         "crm_config",
