@@ -33,7 +33,7 @@ from tests.fabrics import skip_unless
 from tests.judge.logs import B, green
 
 
-def member(folder, node, name="shop", address="10.0.0.2", key="k", ring="1.9", uuid="a" * 36):
+def member(folder, node, name="shop", address="10.0.0.2", key="k", ring="1.9", uuid="a" * 36, nodes=""):
     (folder / f"{node}.key").write_text(key)
     keys = (
         f"totem.cluster_name (str) = {name}\ntotem.crypto_hash (str) = sha256\n"
@@ -42,7 +42,7 @@ def member(folder, node, name="shop", address="10.0.0.2", key="k", ring="1.9", u
     stubs = {
         "corosync-cmapctl": f"echo '{keys}'",
         "corosync-quorumtool": f"echo 'Ring ID:   {ring}'" if ring else "false",
-        "cibadmin": f"""echo '<node uname="rs-01"/><node uname="rs-02"/><op transition-key="3:0:7:{uuid}"/>'""",
+        "cibadmin": f"""echo '<node uname="rs-01"/><node uname="rs-02"/>{nodes}<op transition-key="3:0:7:{uuid}"/>'""",
         "crm_node": f"echo {node}",
     }
     return StubSession(node, folder, stubs)
@@ -76,6 +76,18 @@ def test_attach_logs_in_only_to_the_named_hosts(tmp_path, monkeypatch):
         discover(monkeypatch, sessions, "rs-01")
     assert not sessions[1].commands
     assert discover(monkeypatch, sessions, "rs-01", "rs-02") == ["rs-01", "rs-02"]
+
+
+def test_a_remote_node_is_no_member(tmp_path, monkeypatch):
+    remotes = '<node id="r1" type="remote" uname="r1"/><node uname="r2" id="r2" type="remote"></node>'
+    sessions = [member(tmp_path, name, nodes=remotes) for name in ("rs-01", "rs-02")]
+    assert discover(monkeypatch, sessions, "rs-01", "rs-02") == ["rs-01", "rs-02"]
+
+
+def test_a_node_of_the_type_member_must_be_named(tmp_path, monkeypatch):
+    sessions = [member(tmp_path, name, nodes='<node uname="rs-03" type="member"/>') for name in ("rs-01", "rs-02")]
+    with pytest.raises(AttachError, match="has the members rs-01, rs-02, rs-03, but"):
+        discover(monkeypatch, sessions, "rs-01", "rs-02")
 
 
 def test_a_run_does_nothing_before_the_members_are_proven(web, tmp_path, monkeypatch):
@@ -131,8 +143,8 @@ _ADVERTISE = """
 import socket, subprocess, sys, time
 subprocess.run("ip link add v0 type veth peer name v1; ip addr add 10.0.0.1/24 dev v0; ip link set v0 up; "
                "ip link set v1 up; ip route add 224.0.0.0/4 dev v0", shell=True, check=True)
-listeners = [subprocess.Popen([sys.executable, "-S", sys.argv[1], path], stdout=open(path + ".out", "w"))
-             for path in sys.argv[2:]]
+listeners = [subprocess.Popen([sys.executable, "-S", sys.argv[1], "1", router], stdout=open(router, "w"))
+             for router in ("51", "52")]
 while any(listener.poll() is None for listener in listeners):
     socket.socket(socket.AF_INET, socket.SOCK_RAW, 112).sendto(bytes([0x21, 51, 100, 0]), ("224.0.0.18", 0))
     time.sleep(0.2)
@@ -142,12 +154,10 @@ while any(listener.poll() is None for listener in listeners):
 @pytest.mark.integration
 def test_a_director_reports_only_the_advertisements_of_its_own_routers(tmp_path):
     skip_unless("ip", "unshare")
-    (ours := tmp_path / "ours").write_text("virtual_router_id 51")
-    (theirs := tmp_path / "theirs").write_text("virtual_router_id 52 # virtual_router_id 51")
-    subprocess.run(["unshare", "-n", sys.executable, "-c", _ADVERTISE, vrrp_adverts.__file__, ours, theirs], check=True)
-    lines = (tmp_path / "ours.out").read_text().splitlines()
+    subprocess.run(["unshare", "-n", sys.executable, "-c", _ADVERTISE, vrrp_adverts.__file__], cwd=tmp_path, check=True)
+    lines = (tmp_path / "51").read_text().splitlines()
     assert any(line.replace("sent", "received") in lines for line in lines if line.startswith("sent"))
-    assert not (tmp_path / "theirs.out").read_text()
+    assert not (tmp_path / "52").read_text()
 
 
 @pytest.mark.integration

@@ -12,6 +12,7 @@ from functools import cached_property
 
 from fenceline.attach.audit import AuditLog
 from fenceline.attach.identity import require_one_cluster
+from fenceline.attach.keepalived_conf import read_keepalived_conf
 from fenceline.attach.relay import RelaySession
 from fenceline.attach.settings import HOST_NAME_PATTERN, AttachError, Interface
 from fenceline.core.progress import Progress
@@ -203,7 +204,7 @@ def connected_members(destinations: Sequence[str], audit: AuditLog, progress: Pr
         members = list(map(connect, destinations))
         first = members[0]
         if first.pacemaker_name:
-            names = re.findall(rf'uname="({HOST_NAME_PATTERN})"', first.output("cibadmin --query --scope nodes"))
+            names = _member_names(first.output("cibadmin --query --scope nodes"))
             if sorted(member.name for member in members) != sorted(names):
                 raise AttachError(
                     f"the cluster has the members {', '.join(names)}, but these machines are "
@@ -217,18 +218,21 @@ def connected_members(destinations: Sequence[str], audit: AuditLog, progress: Pr
         yield members
 
 
+def _member_names(nodes: str) -> list[str]:
+    """Return the members in the CIB's section ``nodes``, which also has the remote and guest nodes with attributes."""
+    members = [tag for tag in re.findall(r"<node\s[^>]*>", nodes) if ' type="remote"' not in tag]
+    return re.findall(rf'uname="({HOST_NAME_PATTERN})"', "".join(members))
+
+
 def configuration_files(members: Sequence[Member]) -> dict[str, str]:
     """Return {name: text} for the cluster's configuration. With keepalived, the files are in the order of ``members``.
 
     Raises:
-        ClusterError: If the CIB or a keepalived.conf cannot be read.
+        FencelineError: If the CIB or a keepalived.conf cannot be read.
     """
     first = members[0]
     if not first.pacemaker_name:
-        return {
-            f"{member.name}/{KEEPALIVED_CONF}": member.session.run(f"cat /etc/keepalived/{KEEPALIVED_CONF}").out
-            for member in members
-        }
+        return {f"{member.name}/{KEEPALIVED_CONF}": read_keepalived_conf(member.session) for member in members}
     optional = {name: first.output(command) for name, command in _PACEMAKER_FILES.items()}
     return {CIB: first.session.run("cibadmin --query").out} | {
         name: text for name, text in optional.items() if text.strip()

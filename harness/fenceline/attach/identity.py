@@ -13,6 +13,7 @@ from collections.abc import Sequence
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
+from fenceline.attach.keepalived_conf import read_keepalived_conf
 from fenceline.attach.relay import Relay, RelaySession
 from fenceline.attach.settings import AttachError, Host
 
@@ -107,6 +108,9 @@ def _vrrp_problem(sessions: Sequence[RelaySession]) -> str | None:
 
 def _advertisements(session: RelaySession) -> tuple[set[str], set[str]]:
     """Return the hashes of the advertisements that a director sends, and of those that it receives as a backup."""
-    command = "python3 -S - /etc/keepalived/keepalived.conf"
+    text = re.sub(r"[#!].*", "", read_keepalived_conf(session))
+    interval_s = max([1.0, *map(float, re.findall(r"\badvert_int\s+(\d+(?:\.\d+)?)", text))])
+    router_ids = sorted(set(re.findall(r"\bvirtual_router_id\s+(\d+)", text)))
+    command = ["python3", "-S", "-", str(interval_s), *router_ids]
     output = session.run(command, _LISTEN_TIMEOUT_S, text=_VRRP_PROGRAM.read_text()).out
     return set(re.findall(r"^sent (\w+)", output, re.M)), set(re.findall(r"^received (\w+)", output, re.M))

@@ -1,4 +1,4 @@
-"""Listens to the VRRP advertisements of the virtual routers in a keepalived.conf, which is the argument.
+"""Listens to the VRRP advertisements of some virtual routers. The arguments are their longest interval and their ids.
 
 It prints "sent HASH" or "received HASH" for each. The hash covers the sender, the VIPs, the password, and the IPv4 id,
 which keepalived counts up. A master's received advertisements are left out: it evidently does not follow their sender.
@@ -6,7 +6,6 @@ which keepalived counts up. A master's received advertisements are left out: it 
 
 import ctypes
 import hashlib
-import re
 import select
 import socket
 import struct
@@ -58,10 +57,7 @@ def listen(seconds):
 
 
 def main():
-    with open(sys.argv[1], errors="replace") as file:
-        text = re.sub(r"[#!].*", "", file.read())
-    router_ids = set(map(int, re.findall(r"\bvirtual_router_id\s+(\d+)", text)))
-    interval_s = max([1.0, *map(float, re.findall(r"\badvert_int\s+(\d+(?:\.\d+)?)", text))])
+    interval_s, router_ids = float(sys.argv[1]), set(map(int, sys.argv[2:]))
     adverts = list(listen(2 * interval_s + MARGIN_S))
     mastered = {router for is_sent, router, _ in adverts if is_sent}
     for is_sent, router, digest in adverts:

@@ -6,7 +6,7 @@ import re
 from collections.abc import Sequence
 from dataclasses import replace
 
-from fenceline.config.formats.keepalived.preprocessor import expand_includes
+from fenceline.config.formats.keepalived.includes import expand_includes
 from fenceline.config.formats.source import join_sources
 from fenceline.config.formats.xml_tree import parse_xml
 from fenceline.config.source.file_kinds import CIB_KINDS, is_script
@@ -50,7 +50,8 @@ def select_files(inputs: Sequence[InputFile]) -> tuple[list[InputFile], list[tup
         files = [file for file in files if not any(file is other for other in superseded)]
     files = _keep_newest_cluster_conf(files, dropped)
     keepalived_files = [file for file in files if file.kind == "keepalived.conf"]
-    expanded = {source.name: source for source in expand_includes([file.source for file in keepalived_files])}
+    fragments = [file.source for file in files if file.kind == SERVICE_FILE and not is_script(file.source)]
+    expanded = {each.name: each for each in expand_includes([file.source for file in keepalived_files], fragments)}
     files = [
         replace(file, source=expanded[file.name]) if file in keepalived_files else file
         for file in files

@@ -7,6 +7,7 @@ from collections.abc import Collection, Sequence
 from dataclasses import dataclass, field, replace
 from typing import TypeGuard
 
+from fenceline.attach.keepalived_syntax import INCLUDES
 from fenceline.config.formats.blocks import Directive, parse_blocks
 from fenceline.config.formats.cib.builder import logical_lines
 from fenceline.config.formats.cib.upgrade import upgrade_cib
@@ -17,7 +18,7 @@ from fenceline.config.formats.crm.parser import parse_crm
 from fenceline.config.formats.crm.statements import extract_statements
 from fenceline.config.formats.crm.truncation import is_truncated
 from fenceline.config.formats.ha_cf import as_corosync_conf, runs_pacemaker
-from fenceline.config.formats.keepalived.preprocessor import INCLUDES, split_by_director
+from fenceline.config.formats.keepalived.preprocessor import split_by_director
 from fenceline.config.formats.names import identifier
 from fenceline.config.formats.notes import Note, NoteCollector
 from fenceline.config.formats.pcs_config import parse_pcs_config

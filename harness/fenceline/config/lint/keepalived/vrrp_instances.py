@@ -12,8 +12,8 @@ from dataclasses import dataclass
 from itertools import permutations
 from pathlib import PurePosixPath
 
+from fenceline.attach.keepalived_syntax import INCLUDES
 from fenceline.config.formats.blocks import Directive
-from fenceline.config.formats.keepalived.preprocessor import INCLUDES
 from fenceline.config.formats.keepalived.vrrp import ADDRESS_BLOCKS, OWNER_PRIORITY, VrrpInstance, advert_mismatches
 from fenceline.config.formats.typos import intended_name
 from fenceline.config.lint.diagnostic import (
