@@ -57,6 +57,7 @@ nav:
       - reference/differences.md
       - reference/lint-rules.md
       - reference/topology.md
+      - reference/variations.md
       - reference/files.md
       - reference/shipped-topologies.md
       - reference/chaos-files.md

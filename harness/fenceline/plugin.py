@@ -625,7 +625,7 @@ def fenceline_context(request: pytest.FixtureRequest, fenceline_pool: ClusterPoo
 def scenario_fixture(request: pytest.FixtureRequest, fenceline_context: ScenarioContext) -> Scenario:
     """A healthy cluster of the topology that the test's marker ``fenceline`` names."""
     from fenceline.api.scenario import Scenario
-    from fenceline.model.load import merged
+    from fenceline.model.setting_paths import merged
 
     marker = request.node.get_closest_marker(FENCELINE)
     if not (marker and marker.args):  # a step definition has asked for it

@@ -7,7 +7,8 @@ from xml.etree import ElementTree as ET
 from fenceline.applications import mariadb
 from fenceline.applications.seeding import agent_parameters, seed_daemon
 from fenceline.guest.seed import SeedDisk
-from fenceline.model.load import load_topology, merged, parse_topology
+from fenceline.model.load import load_topology, parse_topology
+from fenceline.model.setting_paths import merged
 from fenceline.stacks.pacemaker.cib import cib_xml
 
 

@@ -11,7 +11,8 @@ from fenceline.guest.common_setup import _log_patterns
 from fenceline.guest.seed import SeedDisk
 from fenceline.impacts.survivability import exemption_reason
 from fenceline.model.impact import Impact
-from fenceline.model.load import load_topology, merged, parse_topology
+from fenceline.model.load import load_topology, parse_topology
+from fenceline.model.setting_paths import merged
 from fenceline.observe.targets import all_targets
 from fenceline.stacks.capabilities import capabilities_of
 from fenceline.stacks.pacemaker.cib import cib_xml

@@ -28,11 +28,11 @@ def test_settings_change_only_what_they_name():
     assert (vip.monitor, nginx.monitor, nginx.deep_monitor) == (4, 3, 10)
 
 
-def test_a_file_replaces_that_of_its_resource_or_else_goes_into_the_image():
+def test_a_file_replaces_that_of_its_resource_or_else_is_written_at_the_first_boot():
     resource = "services.web.group.2={kind: resource, agent: systemd:a, port: 80, files: {/etc/a.conf: old}}"
     topology = topology_with(resource, "/etc/a.conf=new", "/etc/b.conf=added")
     assert topology.services["web"].daemon.files == {"/etc/a.conf": "new"}
-    assert topology.guest.files == {"/etc/b.conf": "added"}
+    assert topology.variation.files == {"/etc/b.conf": "added"}
 
 
 @pytest.mark.parametrize(

@@ -10,7 +10,9 @@ import yaml
 from fenceline.chaos.outcome import Outcome
 from fenceline.cli import main
 from fenceline.cli.commands import experiment
-from fenceline.model.load import TOPOLOGY_DIR, TopologyError, load_with_overrides, merged
+from fenceline.model.load import TOPOLOGY_DIR, TopologyError, load_with_overrides
+from fenceline.model.reconfiguration import reconfiguration
+from fenceline.model.setting_paths import merged
 from fenceline.model.variation import varied_changes
 from fenceline.model.verdict import Verdict
 from fenceline.scenario.context import ScenarioContext
@@ -43,11 +45,11 @@ def folders(tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
     (topologies := tmp_path / "topologies").mkdir()
     (topologies / "shopdb.yaml").write_text(SHOPDB)
-    (tmp_path / "build.sh").write_text("true\n")
+    (tmp_path / "build.sh").write_text("echo $token\n")
     for name, (shipped, files) in ADOPTED.items():
         for file in files:
             (tmp_path / name / file).parent.mkdir(parents=True, exist_ok=True)
-            (tmp_path / name / file).touch()
+            (tmp_path / name / file).write_text({"cib.xml": "<cib/>", "corosync.conf": "totem {\n}\n"}.get(file, ""))
         raw = yaml.safe_load((TOPOLOGY_DIR / f"{shipped}.yaml").read_text())
         raw = merged(raw, {"name": name, "stack": {"config": f"../{name}"}})
         (topologies / f"{name}.yaml").write_text(yaml.safe_dump(raw))
@@ -57,23 +59,11 @@ def folders(tmp_path, monkeypatch):
 @pytest.mark.parametrize(
     ("name", "setting", "problem"),
     [
-        ("shopdb", "stack.token=3s", "stack.token only describes it: make the change in .*build.sh"),
-        ("shopdb", "stack={token: 3s}", "stack.token only"),
-        ("shopdb", "fencing.priority_delay=5s", "fencing.priority_delay only"),
-        ("shopdb", "services.db.group.2.monitor=5s", "monitor only"),
-        ("shopdb", "services.db.domain.failback=true", "failback only"),
-        ("shopdb", "storage.drbd.0.protocol=A", "protocol only"),
-        ("shopdb", "nodes.db1.votes=2", "votes only"),
-        ("shopdb", "/etc/corosync/corosync.conf=new", "would replace /etc/corosync/corosync.conf"),
-        ("whole", "stack.token=7s", "stack.token only describes it: make the change in the files in .*whole"),
-        ("whole", "stack.token=soon", "stack.token only"),
-        ("whole", "services.web.group.2.monitor=3s", "monitor only"),
-        ("whole", "/etc/corosync/corosync.conf=new", "would replace"),
-        ("cib-only", "stack.migration_threshold=7", "migration_threshold only"),
-        ("cib-only", "stack.quorum.without_quorum=ignore", "without_quorum only"),
+        ("whole", "services.web.domain.failback=true", "failback only describes it: .* the files in .*whole"),
+        ("whole", "nodes.rs-01.votes=1", "votes only"),
+        ("whole", "services.web.group.2.monitor=3s", "monitor only"),  # this CIB has no such resource
         ("mirror", "storage.drbd.0.monitor=7s", "monitor only"),
-        ("vrrp", "stack.advert_interval=700ms", "advert_interval only"),
-        ("vrrp", "/etc/keepalived/keepalived.conf=new", "would replace"),
+        ("web-iscsi", "config.cib.properties.batch-limit=1", "your own files, and it has none"),
     ],
 )
 def test_a_setting_that_only_describes_is_refused(folders, name, setting, problem):
@@ -88,7 +78,7 @@ def test_a_setting_that_only_describes_is_refused(folders, name, setting, proble
         ("shopdb", "provision.variables.token=3000"),
         ("shopdb", "storage.drbd.0.size=1G"),
         ("whole", "fencing.cut_time=3s"),
-        ("shopdb", "/usr/lib/ocf/resource.d/heartbeat/IPaddr2=new"),
+        ("whole", "/etc/corosync/corosync.conf=new"),
         ("whole", "boot_time=5s"),
         ("whole", "services.web.failover_budget=99s"),
         ("whole", "services.web.group.2.probe_interval=20ms"),
@@ -104,16 +94,27 @@ def test_a_setting_that_takes_effect_is_accepted(folders, name, setting):
     assert load_with_overrides(name, folders, changes, "") != load_with_overrides(name, folders, None, "")
 
 
-def test_a_scenario_may_still_correct_the_description(folders):
-    changes = {"stack": {"token": "7s"}}
-    assert varied_changes("whole", folders, changes, ["boot_time=5s"]) == changes | {"boot_time": "5s"}
+def test_a_scenario_s_override_is_applied_like_a_variation(folders):
+    changes = varied_changes("whole", folders, {"stack": {"token": "7s"}}, ["boot_time=5s"])
+    assert "+    token: 7000" in reconfiguration(load_with_overrides("whole", folders, changes, "")).proposal()
+
+
+def test_a_variable_that_the_script_never_reads_is_refused(folders):
+    with pytest.raises(TopologyError, match="neither build.sh nor its inputs mention TOKEN"):
+        varied_changes("shopdb", folders, None, ["provision.variables.TOKEN=3000"])
+
+
+def test_a_setting_does_not_provision_the_cluster_again(folders):
+    changes = varied_changes("shopdb", folders, None, ["storage.drbd.0.protocol=A", "stack.token=3s", "/etc/a=b"])
+    keys = {load_with_overrides("shopdb", folders, each, "").provision.key for each in (None, changes)}
+    assert len(keys) == 1
 
 
 def test_a_replay_is_refused_before_anything_runs(folders, tmp_path, capsys):
     (tmp_path / "pytest.ini").touch()
     (tmp_path / "a.yaml").write_text("topology: whole")
-    assert main(["chaos", "replay", "a.yaml", "--set", "stack.token=7s"]) == 2
-    assert "stack.token only describes it" in capsys.readouterr().err and not (tmp_path / "reports").exists()
+    assert main(["chaos", "replay", "a.yaml", "--set", "services.web.domain.failback=true"]) == 2
+    assert "failback only describes it" in capsys.readouterr().err and not (tmp_path / "reports").exists()
 
 
 def test_a_scenario_is_not_compared_with_a_variation_that_pytest_refuses(folders, monkeypatch):
@@ -128,11 +129,12 @@ def test_a_scenario_is_not_compared_with_a_variation_that_pytest_refuses(folders
 @pytest.mark.parametrize(
     ("changes", "is_refused"),
     [
-        ("stack: {token: 30s}", True),
+        ("stack: {token: 30s}", False),
+        ("stack: {secauth: false}", True),
         ("fencing: {delay: {rs-01: 60s}}", True),
         ("services: {web: {failover_budget: 5s}}", False),
-        ("stack: {token: 30s, config: whole}", True),
-        ("stack: {token: 30s, config: mirror}", False),
+        ("stack: {secauth: false, config: whole}", True),
+        ("stack: {secauth: false, config: mirror}", False),
     ],
 )
 def test_a_scenario_s_override_must_reach_the_cluster(folders, tmp_path, changes, is_refused):
@@ -146,6 +148,6 @@ def test_a_scenario_s_override_must_reach_the_cluster(folders, tmp_path, changes
 
 def test_the_override_of_a_test_in_python_or_a_schedule_is_checked_before_the_cluster_is_built(folders, tmp_path):
     context = ScenarioContext(Mock(topology=None), pool := Mock(), folders)
-    with pytest.raises(TopologyError, match="stack.token only describes it"):
-        context.bring_up("whole", "web", {"stack": {"token": "30s"}})
+    with pytest.raises(TopologyError, match="stack.secauth only describes it"):
+        context.bring_up("whole", "web", {"stack": {"secauth": False}})
     assert not pool.acquire.called

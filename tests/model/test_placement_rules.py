@@ -4,7 +4,8 @@ from __future__ import annotations
 
 import pytest
 
-from fenceline.model.load import TopologyError, load_topology, merged, parse_topology
+from fenceline.model.load import TopologyError, load_topology, parse_topology
+from fenceline.model.setting_paths import merged
 
 BASE = load_topology("services-3").model_dump(mode="json", exclude_unset=True)
 

@@ -5,7 +5,8 @@ import pytest
 from fenceline.guest.common_setup import create_seed_disk
 from fenceline.guest.ssh import make_key
 from fenceline.model.addressing import bmc_address
-from fenceline.model.load import TopologyError, load_topology, merged, parse_topology
+from fenceline.model.load import TopologyError, load_topology, parse_topology
+from fenceline.model.setting_paths import merged
 from fenceline.stacks.base import make_stack
 
 TOPOLOGY = load_topology("web-remote")

@@ -7,9 +7,10 @@ import shutil
 
 import pytest
 
-from fenceline.model.load import TOPOLOGY_DIR, load_topology, merged, parse_topology
+from fenceline.model.load import TOPOLOGY_DIR, load_topology, parse_topology
 from fenceline.model.private_files import private_folder
 from fenceline.model.saved_secrets import MissingSecretError, hide, masked, masked_setting, reveal
+from fenceline.model.setting_paths import merged
 
 
 def dumped(name):

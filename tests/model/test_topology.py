@@ -64,6 +64,8 @@ SBD = {
 IPV6 = {"networks__service__subnet6": "fd00:1::/64", "services__web__group__1__address": "fd00:1::1000"}
 PROVISIONED = {"provision": {"script": "build.sh"}, "stack__provisioned": True}
 INCONSISTENT = {
+    "a varied file of no node": ({"variation": {"files": {"x:/etc/a": ""}}}, "variation.files: there is no node 'x'"),
+    "a start on no node": ({"variation": {"start_on": {"web": "x"}}}, "variation.start_on.web: name a service"),
     "provisioned without provision": ({"stack__provisioned": True}, "stack.provisioned: only Fenceline sets"),
     "provision with a generated stack": ({"provision": {"script": "build.sh"}}, "stack: with provision"),
     "provision without clients": (PROVISIONED | {"networks__service": GONE}, "networks: provision needs a network"),

@@ -8,7 +8,8 @@ from pathlib import Path
 import yaml
 
 from fenceline.model.event import Event
-from fenceline.model.load import TOPOLOGY_DIR, merged
+from fenceline.model.load import TOPOLOGY_DIR
+from fenceline.model.setting_paths import merged
 
 SECRET = "the host's secret"
 

@@ -31,7 +31,8 @@ from fenceline.core.errors import FencelineError
 from fenceline.machines.image import rootfs
 from fenceline.machines.image.guest_image import ensure_image, recipe_key
 from fenceline.model import documents
-from fenceline.model.load import TOPOLOGY_DIR, TopologyError, load_topology, merged
+from fenceline.model.load import TOPOLOGY_DIR, TopologyError, load_topology
+from fenceline.model.setting_paths import merged
 from fenceline.scenario.run import Run
 from fenceline.stacks.base import make_stack
 from tests.untrusted.inputs import SECRET

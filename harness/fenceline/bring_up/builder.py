@@ -127,6 +127,8 @@ class MachinePlan:
     consoles: Path
     result: ProvisionResult | None = None
     root_disks: Path | None = None
+    #: Adds the variation of a node to its seed.
+    vary: Callable[[str, SeedDisk], None] = lambda node, seed: None
 
     def specs(self) -> Iterator[MachineSpec]:
         """Create the disks and the seed of each machine, and yield its specification, in the order of the topology.
@@ -208,6 +210,7 @@ class MachinePlan:
         if node in bmcs and not is_cloud:
             seed.add("/usr/sbin/fence_fenceline", _FENCE_AGENT.read_text(), 0o755)
             seed.add("/etc/fenceline/bmcs.json", json.dumps(bmcs), 0o600)
+        self.vary(node, seed)
         if is_cloud and any(".service.d/" in path for path in seed.files):
             seed.setup.append("systemctl daemon-reload")  # systemd has started before the seed was unpacked
         add_rc_local(seed, settings.rc_local)

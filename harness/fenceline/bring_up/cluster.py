@@ -20,6 +20,7 @@ from fenceline.bring_up.cached_disks import cached_result, keep_in_cache, not_pr
 from fenceline.bring_up.guests import Guests, changed_versions
 from fenceline.bring_up.snapshots import SavedState, Snapshot, configuration_hash
 from fenceline.bring_up.topology_secrets import topology_secrets
+from fenceline.bring_up.variation import VariedCluster
 from fenceline.cluster.agents import Agents
 from fenceline.cluster.cluster import Cluster
 from fenceline.cluster.cold_start import ColdStart
@@ -126,6 +127,7 @@ class ProvisionedCluster(Cluster):
         log.secrets = topology_secrets(topology)
         log.secrets.add([self.bmc_password, self._secrets.storage])
         self.backend = PROVISIONED
+        self._variation = VariedCluster(self)
         self.faults = FaultControl(self, self._prepare_for_change)
 
     # -- building ------------------------------------------------------------------------------------------
@@ -144,6 +146,9 @@ class ProvisionedCluster(Cluster):
                 return
             # A restored cluster was healthy when it was saved, so it has no failed actions to clean up.
             self.waits.healthy(self.topology.boot_deadline + self.topology.form_deadline, may_clean_up=not self._saved)
+            if not self._saved:
+                self._variation.apply()
+            self._variation.record()
             self.waits.workload()
         except FencelineError:
             if self._sessions and not self._saved:
@@ -279,6 +284,7 @@ class ProvisionedCluster(Cluster):
             self.consoles,
             self._result,
             self.options.root_disks,
+            self._variation.seed,
         )
         for spec in plan.specs():
             machine = self.machines[spec.name] = self.driver.create(spec)
@@ -412,6 +418,7 @@ class ProvisionedCluster(Cluster):
         """Also clear the router's neighbour cache, because a VIP may have moved unnoticed between two scenarios."""
         self.router.flush_neighbours()
         super().baseline()
+        self._variation.record()
 
     # -- teardown ------------------------------------------------------------------------------------------
 

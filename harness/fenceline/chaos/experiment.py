@@ -19,6 +19,8 @@ from fenceline.chaos.campaign_store import Episode
 from fenceline.chaos.outcome import Outcome
 from fenceline.chaos.random_stream import RandomStream
 from fenceline.chaos.schedule import Schedule, check_schedule, dump_schedule, topology_of
+from fenceline.model.described_settings import only_describes
+from fenceline.model.reconfiguration import reconfiguration
 from fenceline.model.saved_secrets import masked
 from fenceline.model.topology import Topology
 from fenceline.model.variation import varied_changes
@@ -87,10 +89,15 @@ def varied(schedule: Schedule, settings: Sequence[str], project_folders: Sequenc
 
 
 def settings_diff(before: Topology, after: Topology) -> Iterator[str]:
-    """Yield a line with "-" and one with "+" for each setting that differs."""
-    old, new = (dict(flat_settings(masked(topology.model_dump(mode="json")))) for topology in (before, after))
-    for path in (path for path in old | new if old.get(path) != new.get(path)):
+    """Yield the lines that tell the user how to get from ``before`` to its variation ``after``.
+
+    A setting of the topology gets a line with "-" and one with "+". The user's own files get diffs and commands.
+    """
+    documents = (topology.model_dump(mode="json", exclude={"variation"}) for topology in (before, after))
+    old, new = (dict(flat_settings(masked(document))) for document in documents)
+    for path in (path for path in old | new if old.get(path) != new.get(path) and not only_describes(after, path)):
         yield from (f"{sign} {path}: {values[path]}" for sign, values in (("-", old), ("+", new)) if path in values)
+    yield from reconfiguration(after).proposal()
 
 
 def is_no_worse(outcome: Outcome, before: Outcome) -> bool:

@@ -8,8 +8,9 @@ Each ``Diagnosis`` has a causes.yaml beside its module, with an entry for a ``Ca
       - {stack.token: at most 3s}
 
 ``try`` lists changes of the topology, the least drastic first. A path with ``*`` stands for the existing settings that
-it matches. ``$service`` is the harmed service, and ``$standby`` the last node of its failover domain. A cause without
-an entry, or with ``is_symptom``, says what went wrong but not why.
+it matches, which include those that the software of a user's own cluster has reported. ``$service`` is the
+harmed service, and ``$standby`` the last node of its failover domain. A cause without an entry, or with
+``is_symptom``, says what went wrong but not why.
 """
 
 from __future__ import annotations
@@ -28,6 +29,7 @@ import yaml
 
 from fenceline.diagnosis.base import Cause, Diagnosis
 from fenceline.diagnosis.failure import Failure
+from fenceline.model.event import SettingsRead
 from fenceline.model.units import parse_duration
 
 _AT_MOST, _AT_LEAST = "at most ", "at least "
@@ -49,8 +51,9 @@ def advice_for(cause: Cause, diagnoses: Sequence[Diagnosis]) -> Advice:
     }
     names = (name if name in known else name.partition(":")[0] for name in cause.name.split("+"))
     entries = [known.get(name, {"is_symptom": True}) for name in names]
+    current = _current(cause, diagnoses)
     templates = (change for entry in entries for change in entry.get("try", ()))
-    changes = (tuple(dict.fromkeys(_settings(change, diagnoses[0].failure))) for change in templates)
+    changes = (tuple(dict.fromkeys(_settings(change, current, diagnoses[0].failure))) for change in templates)
     return Advice(
         next((entry["purpose"] for entry in entries if "purpose" in entry), ""),
         tuple(dict.fromkeys(filter(None, changes))),
@@ -64,9 +67,18 @@ def _entries(module_file: str) -> dict[str, dict[str, Any]]:
     return yaml.safe_load(path.read_text()) if path.is_file() else {}
 
 
-def _settings(change: dict[str, Any], failure: Failure) -> Iterator[str]:
+def _current(cause: Cause, diagnoses: Sequence[Diagnosis]) -> dict[str, Any]:
+    """Return the settings of the topology, and those of the user's own configuration that ``cause`` may concern."""
+    history = diagnoses[0].failure.history
+    read = next(iter(history.of(SettingsRead)), None)
+    own = dict(read.settings) if read and history.topology.stack.runs_own_configuration else {}
+    for diagnosis in diagnoses:
+        own = diagnosis.concerned_settings(cause, own)
+    return dict(_leaves(history.topology.model_dump(mode="json", exclude={"variation"}))) | own
+
+
+def _settings(change: dict[str, Any], current: dict[str, Any], failure: Failure) -> Iterator[str]:
     topology = failure.history.topology
-    current = dict(_leaves(topology.model_dump(mode="json")))
     names = {"service": failure.service, "standby": topology.preferred_nodes(failure.service)[-1]}
     for template, wanted in change.items():
         pattern = Template(template).substitute(names)
@@ -84,6 +96,8 @@ def _better(current: Any, wanted: Any) -> Any:
         excess_s = parse_duration(current or 0) - parse_duration(limit)
     except ValueError:  # the product's own notation
         return limit
+    if isinstance(current, str) and current.isdecimal():  # the software may take no unit
+        limit = f"{parse_duration(limit):g}"
     return limit if (excess_s > 0 if wanted.startswith(_AT_MOST) else excess_s < 0) else None
 
 

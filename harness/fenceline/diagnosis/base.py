@@ -91,6 +91,10 @@ class Diagnosis:
         """Yield why a node without quorum ran the service."""
         return ()
 
+    def concerned_settings(self, cause: Cause, settings: dict[str, str]) -> dict[str, str]:
+        """Return those of the ``settings`` that the software has reported which a remedy for ``cause`` may change."""
+        return settings
+
     def announcement_settings(self) -> str:
         """Return the settings for the gratuitous ARP of a new owner."""
         return ""

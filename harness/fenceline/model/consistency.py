@@ -58,7 +58,19 @@ def topology_problems(topology: TopologyFields) -> list[str]:
         *virtual_machine_problems(topology),
         *stack_problems(topology),
         *_provision_problems(topology),
+        *_variation_problems(topology),
     ]
+
+
+def _variation_problems(topology: TopologyFields) -> Iterator[str]:
+    variation = topology.variation
+    for place in variation.files:
+        node = place[: place.index("/")].removesuffix(":")
+        if node and node not in topology.nodes:
+            yield f"variation.files: there is no node {node!r}; there are {', '.join(topology.nodes)}"
+    for service, node in variation.start_on.items():
+        if service not in topology.services or node not in topology.service_nodes:
+            yield f"variation.start_on.{service}: name a service, and a node that can run it"
 
 
 def _provision_problems(topology: TopologyFields) -> Iterator[str]:

@@ -2,6 +2,7 @@
 
 Such a cluster is built by the user's playbook (``provision``), or from the user's files (``stack.config``). Its
 topology says what the judge expects of it, and a change of ``stack.token`` there does not reach corosync.conf.
+Only a variation does: see ``fenceline.model.reconfiguration``.
 """
 
 from __future__ import annotations
@@ -31,8 +32,6 @@ _APPLIED_WITH_FILES = (
     rf"{_RESOURCE}\.(files|setup|prepare|packages|local_disk|sync|document_root|grace|real_servers)",
     r"storage\.drbd\.\d+\.(?!monitor)\w+",
 )
-#: A playbook runs after the image's files are in place, and writes the configuration and the state over them.
-_PLAYBOOKS_FILES = r"/etc/(?!sysctl\.d/|modprobe\.d/|systemd/|udev/|security/)|/var/lib/"
 
 
 @runtime_checkable
@@ -50,7 +49,7 @@ def is_configuration(path: str) -> bool:
 
 
 def only_describes(topology: Topology, path: str) -> bool:
-    """Return whether a change of the setting at ``path`` leaves the cluster of ``topology`` as it is."""
+    """Return whether the installer of ``topology`` ignores the setting at ``path``."""
     if not (topology.stack.runs_own_configuration and is_configuration(path)):
         return False
     if topology.stack.config_folder is None:
@@ -61,19 +60,10 @@ def only_describes(topology: Topology, path: str) -> bool:
     return not _is_below(path, [*_APPLIED_WITH_FILES, *applied])
 
 
-def is_overwritten(topology: Topology, file: str) -> bool:
-    """Return whether the user's own configuration replaces the ``file`` that the topology gives to the nodes."""
-    if topology.stack.config_folder is None:
-        return topology.stack.provisioned and bool(re.match(_PLAYBOOKS_FILES, file))
-    folder = Path(topology.stack.config_folder)
-    roots = [folder / "files", *folder.glob("nodes/*/files")]
-    return (folder / Path(file).name).is_file() or any((root / file.lstrip("/")).is_file() for root in roots)
-
-
 def remedy(topology: Topology) -> str:
     """Return how to try a change of the configuration of ``topology``, which runs the user's own."""
     place = topology.provision.program if topology.provision else f"the files in {topology.stack.config_folder}"
-    return f"make the change in {place}, and run again"
+    return f"use the software's own name (config.PRODUCT...), --file or --command, or make the change in {place}"
 
 
 def _is_below(path: str, patterns: tuple[str, ...] | list[str]) -> bool:

@@ -610,6 +610,16 @@ class HealthCheck(Event):
     problems: Sequence[str] = ()
 
 
+@event_type("settings", source="stack")
+class SettingsRead(Event):
+    """The ``settings`` that the software reported when the cluster was new, by its own names, without free text.
+
+    Where the members differ, a value lists all of theirs.
+    """
+
+    settings: Mapping[str, Any]
+
+
 @event_type("initial", source="stack")
 class InitialState(Event):
     """An attached cluster counts as healthy with these ``conditions``, such as bans, which it had before the run."""

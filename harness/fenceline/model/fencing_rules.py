@@ -41,7 +41,8 @@ def fencing_problems(topology: TopologyFields) -> list[str]:
         for key, field in _PARAMETERS.items()
         if key in options
     ]
-    if fencing.priority_delay and not any("priority" in service.meta for service in topology.services.values()):
+    has_priority = any("priority" in service.meta for service in topology.services.values())
+    if fencing.priority_delay and not (has_priority or topology.stack.runs_own_configuration):
         problems.append(
             "fencing.priority_delay: delays nothing without a priority: set services.NAME.meta: {priority: 10}"
         )

@@ -42,9 +42,11 @@ from fenceline.model.provision_cache import (
 )
 from fenceline.model.provisioned_services import describe_cluster
 from fenceline.model.run_folder import run_file, upgraded_topology
+from fenceline.model.setting_paths import merged, override
 from fenceline.model.topology import Topology
 from fenceline.model.topology_errors import topology_errors_text
 from fenceline.model.topology_fields import TopologyFields
+from fenceline.model.variation_fields import OWN_NAMES
 
 #: The folder of the shipped topologies.
 TOPOLOGY_DIR = shipped("topologies")
@@ -312,15 +314,6 @@ def parse_topology(
         raise TopologyError(topology_errors_text(raw, origin, file, overrides)) from error
 
 
-def merged(base: dict[str, Any], patch: dict[str, Any]) -> dict[str, Any]:
-    """Return the topology ``base`` with ``patch`` merged over it. An empty mapping clears the value in ``base``."""
-    result = dict(base)
-    for key, value in patch.items():
-        are_mappings = value and isinstance(value, dict) and isinstance(result.get(key), dict)
-        result[key] = merged(result[key], value) if are_mappings else value
-    return result
-
-
 def load_with_overrides(
     name: str,
     project_folders: Sequence[Path],
@@ -352,7 +345,7 @@ def load_with_overrides(
         raw["guest"] = {**guest, "release": release}
     origin = f"topology {name!r} as {changed_by} changes it" if changes else str(path)
     if raw.get("provision") is None:
-        topology = parse_topology(raw, origin, path, changes)
+        topology = parse_topology(_as_varied(raw, origin), origin, path, changes)
     else:
         topology = _blank_topology(raw, origin, path, changes, project_folders)
         topology = _with_discovered_cluster(topology, raw, origin, path, changes)
@@ -363,6 +356,18 @@ def load_with_overrides(
     check_paths(host_paths(topology), [*folders, TOPOLOGY_DIR] if path.parent == TOPOLOGY_DIR else folders, origin)
     _hash_files(topology, origin)
     return topology
+
+
+def _as_varied(raw: dict[str, Any], origin: str) -> dict[str, Any]:
+    """Return ``raw`` as it describes the cluster once the settings of its variation have been applied."""
+    variation = raw["variation"] if isinstance(raw.get("variation"), dict) else {}
+    sections = (variation.get(name) for name in ("settings", "described"))
+    for path, value in [item for section in sections if isinstance(section, dict) for item in section.items()]:
+        try:
+            raw = raw if str(path).startswith(f"{OWN_NAMES}.") else merged(raw, override(raw, str(path), value))
+        except ValueError as error:
+            raise TopologyError(f"{origin}: {path}: {error}") from error
+    return raw
 
 
 def _hash_files(topology: Topology, origin: str) -> None:
@@ -434,7 +439,7 @@ def _with_discovered_cluster(
     complete = merged(description, {key: value for key, value in with_default_memory(raw).items() if value != {}})
     complete["nodes"] = with_default_memory(raw)["nodes"] | description.get("nodes", {})  # in this order
     complete |= {"storage": description["storage"], "provision": provision.model_dump(mode="json")}
-    topology = parse_topology(complete, f"{origin} with the discovered cluster", path, changes)
+    topology = parse_topology(_as_varied(complete, origin), f"{origin} with the discovered cluster", path, changes)
     not_tested = (
         *topology.not_tested,
         *result.not_tested,

@@ -27,7 +27,7 @@ from fenceline.model.strict import Strict
 from fenceline.model.topology import Topology
 
 RESULT = "result.json"
-_FORMAT = 5  # increase it when the layout of a result, or what discovery writes into it, changes
+_FORMAT = 6  # increase it when the layout of a result, or what discovery writes into it, changes
 _MEMBER_MEMORY = "1G"  # with 512M, the kernel kills Corosync when pcsd runs too
 _CLOUD_IMAGE_MEMORY = "2G"  # Enterprise Linux 9 asks for up to 1.5 GiB, before any cluster software
 _RECIPE = Path(__file__).parents[1] / "machines" / "recipe"
@@ -129,6 +129,17 @@ def input_files(provision: Provision) -> dict[str, Path]:
     return files
 
 
+def is_variable_used(provision: Provision, name: str) -> bool:
+    """Return whether the playbook or script may read the variable ``name``, as far as its files show."""
+    result = read_result(provision)
+    folders = (provision.working_folder / path for path in (result.search_paths if result else ()))
+    others = (file for folder in folders for _, file in _files_in(folder, "", ()))
+    is_ansibles = bool(provision.ansible) and name.startswith("ansible_")
+    return is_ansibles or any(
+        name.encode() in file.read_bytes() for file in (*input_files(provision).values(), *others)
+    )
+
+
 def _files_in(
     path: Path, name: str, ignored: Sequence[str], parents: Sequence[Path] = ()
 ) -> Iterator[tuple[str, Path]]:
@@ -211,7 +222,9 @@ def _has_image(common: object, own: object) -> bool:
 def blank_form(raw: dict[str, Any]) -> dict[str, Any]:
     """Return the unvalidated topology ``raw`` without the user's expectations of the cluster."""
     blank = {
-        key: value for key, value in with_default_memory(raw).items() if key not in ("services", "fencing", "mistakes")
+        key: value
+        for key, value in with_default_memory(raw).items()
+        if key not in ("services", "fencing", "mistakes", "variation")
     }
     if isinstance(raw.get("fencing"), dict) and raw["fencing"].get("pdus"):  # they are hardware
         blank["fencing"] = raw["fencing"]

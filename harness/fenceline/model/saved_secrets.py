@@ -28,7 +28,7 @@ _Path = tuple[str, ...]
 _FREE_FORM = frozenset(
     (
         *("parameters", "variables", "arguments", "extra", "headers", "body", "redis", "properties", "corosync"),
-        *("meta", "files", "with", "params"),
+        *("meta", "files", "with", "params", "config", "settings"),
     )
 )
 _PASSWORD_KEY = re.compile(r"(?i)password|passwd|passphrase|secret")
@@ -77,7 +77,7 @@ def masked_setting(setting: str) -> str:
     data: Any = value
     with contextlib.suppress(yaml.YAMLError, ValueError, RecursionError):
         data = parse_yaml(value)
-    for key in reversed(["files", path] if path.startswith("/") else path.lstrip("-").split(".")):
+    for key in reversed(["files", path] if re.match(r"([^/]+:)?/", path) else path.lstrip("-").split(".")):
         data = {key: data}
     return setting if masked(data) == data else f"{option}{path}=..."
 
@@ -145,7 +145,8 @@ def _without_secrets(data: T, secrets: KnownSecrets, replacement: Callable[[Any,
             return value
         if is_whole_secret:
             return replacement(value, "...")
-        shown = masked_setting(value) if path[:1] == ("variation",) else _masked_text(path, value, secrets)
+        is_option = len(path) == 2 and path[0] == "variation" and path[1].isdecimal()  # of --set, in run.json
+        shown = masked_setting(value) if is_option else _masked_text(path, value, secrets)
         return value if shown == value else replacement(value, shown)
 
     return cast(T, _mapped(data, replace))

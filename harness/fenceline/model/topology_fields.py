@@ -25,6 +25,7 @@ from fenceline.model.storage import Disk, StorageKind, storage_kinds, storage_ki
 from fenceline.model.strict import Name, NodeName, SingleLine, Strict
 from fenceline.model.topology_view import NetworkRole, NodeRole
 from fenceline.model.units import Bandwidth, Duration, MillisecondSetting, Size
+from fenceline.model.variation_fields import Variation
 from fenceline.model.virtual_machines import virtual_machine_packages
 
 # Both sections are built from the installed plug-ins, so a type checker sees only what all plug-ins have in common.
@@ -173,6 +174,11 @@ class TopologyFields(Strict):
         None,
         exclude_if=lambda provision: provision is None,
         description="your own playbook or script builds the cluster: see how-to/provision.md in the documentation",
+    )
+    variation: Variation = Field(
+        Variation(),
+        exclude_if=lambda variation: variation.is_empty,
+        description="what an experiment changes after the installation; --set, --file and --command fill it in",
     )
     guest: Guest = Field(Guest(), description="the guest system of all machines")
     upgrade: Guest | None = Field(None, description="overrides for a machine's guest when it is upgraded")

@@ -1,124 +1,126 @@
 """A variation changes a topology for one experiment. It is a list of settings, each written PATH=VALUE.
 
-PATH leads through the topology file, as in ``services.web.group.2.monitor``, and VALUE is YAML. A PATH that begins with
-a slash is a file on the nodes.
+PATH leads through the topology file, as in ``services.web.group.2.monitor``, or has the software's own name of a
+setting, as in ``config.cib.properties.stonith-timeout``. VALUE is YAML. /PATH and NODE:/PATH are files on the nodes.
 """
 
 from __future__ import annotations
 
 import contextlib
 import os
-from collections.abc import Iterator, Sequence
+import re
+from collections.abc import Sequence
 from pathlib import Path
 from typing import Any
 
 import yaml
 
-from fenceline.model.described_settings import is_configuration, is_overwritten, only_describes, remedy
+from fenceline.core.errors import FencelineError
+from fenceline.model.described_settings import is_configuration, only_describes
 from fenceline.model.documents import parse_yaml
-from fenceline.model.load import TopologyError, find_topology, load_with_overrides, merged, read_topology_file
+from fenceline.model.load import TopologyError, find_topology, load_with_overrides, read_topology_file
+from fenceline.model.provision_cache import is_variable_used
+from fenceline.model.reconfiguration import implied_description, reconfiguration
+from fenceline.model.setting_paths import leaves, merged, override
+from fenceline.model.topology import Topology
+from fenceline.model.variation_fields import FILE_PLACE, OWN_NAMES
+
+_Changes = dict[str, Any]
+_VARIABLE = "provision.variables."
 
 
 def varied_changes(
-    name: str, project_folders: Sequence[Path], changes: dict[str, Any] | None, settings: Sequence[str]
-) -> dict[str, Any] | None:
+    name: str, project_folders: Sequence[Path], changes: _Changes | None, settings: Sequence[str]
+) -> _Changes | None:
     """Return the ``changes`` of the topology ``name`` with ``settings`` added. Loading the result validates it.
+
+    Whatever the installer would not bring into the cluster, also of ``changes``, goes into its section ``variation``.
 
     Raises:
         TopologyError: If there is no such topology, or a setting is malformed, leads through a missing list item, or
             would not reach the cluster (see ``fenceline.model.described_settings``).
     """
-    original = changes
+    if not (changes or settings):
+        return changes
+    raw = read_topology_file(find_topology(name, project_folders))
+    stack = merged(raw, changes or {}).get("stack")
+    is_generated = "provision" not in raw and not (isinstance(stack, dict) and stack.get("config"))
+    if is_generated and not settings:  # this spares most scenarios a second loading
+        return changes
+    installed = _installed(name, project_folders, changes)
+    result = _with_applied_overrides(raw, changes or {}, installed)
     for setting in settings:
-        raw = merged(read_topology_file(find_topology(name, project_folders)), changes or {})
         path, has_value, text = setting.partition("=")
         try:
             if not (path and has_value):
                 raise ValueError("write PATH=VALUE, such as stack.token=5s")
-            for full_path in _file_paths(raw, path) if path.startswith("/") else [path]:
-                changes = merged(changes or {}, _patch(merged(raw, changes or {}), full_path, parse_yaml(text)))
+            result = merged(result, _setting_override(merged(raw, result), path, parse_yaml(text), installed))
         except (ValueError, yaml.YAMLError) as error:
             raise TopologyError(f"--set {path}: {error}") from error
-    if settings:
-        files = [setting.partition("=")[0] for setting in settings if setting.startswith("/")]
-        _require_effect(name, project_folders, original, changes, files)
-    return changes
+    return _checked(name, project_folders, result) if "variation" in result else result
 
 
-def require_effective_overrides(name: str, project_folders: Sequence[Path], changes: dict[str, Any] | None) -> None:
-    """Check that the ``changes`` of a scenario or a schedule reach the cluster of the topology ``name``.
-
-    Changes that also bring other files, or other input for the playbook, may describe what those do.
-
-    Raises:
-        TopologyError: If one only describes a cluster that runs the user's own configuration.
-    """
-    if not changes:
-        return
-    stated = dict(_leaves(read_topology_file(find_topology(name, project_folders))))
-    for path, value in _leaves(changes):
-        is_input = path.startswith(("stack.config", "provision"))
-        if is_input and stated.get(path) not in (value, os.path.realpath(str(value))):
-            return
-    _require_effect(name, project_folders, None, changes, ())
-
-
-def _require_effect(
-    name: str,
-    project_folders: Sequence[Path],
-    before: dict[str, Any] | None,
-    after: dict[str, Any] | None,
-    files: Sequence[str],
-) -> None:
-    """Raise ``TopologyError`` if a difference between two changes, or one of ``files``, would not reach the cluster."""
-    raw = read_topology_file(find_topology(name, project_folders))
-    old, new = (dict(_leaves(merged(raw, changes or {}))) for changes in (before, after))
-    paths = [path for path in new | old if old.get(path, ...) != new.get(path, ...) and is_configuration(path)]
-    topology = None
-    for changes in (after, before) if paths or files else ():  # either may be invalid, which the caller reports
+def _installed(name: str, project_folders: Sequence[Path], changes: _Changes | None) -> Topology | None:
+    """Return the topology with ``changes``, or else without. The caller reports why one is invalid."""
+    for each in (changes, None):
         with contextlib.suppress(TopologyError):
-            topology = topology or load_with_overrides(name, project_folders, changes, "the variation")
-    if topology is None:
-        return
-    problems = [f"{path} only describes it" for path in paths if only_describes(topology, path)]
-    problems += [f"that would replace {file}" for file in files if is_overwritten(topology, file)]
-    if problems:
-        raise TopologyError(
-            f"this would not change the cluster {name}: it runs your own configuration, and {problems[0]}: "
-            f"{remedy(topology)}"
-        )
+            return load_with_overrides(name, project_folders, each, "the variation")
+    return None
 
 
-def _leaves(value: Any, path: str = "") -> Iterator[tuple[str, Any]]:
-    """Yield (path, value) for each setting at or below ``value``."""
-    if not (value and isinstance(value, dict | list)):
-        yield path, value
-        return
-    for key, item in value.items() if isinstance(value, dict) else enumerate(value):
-        yield from _leaves(item, f"{path}.{key}" if path else str(key))
+def _with_applied_overrides(raw: _Changes, changes: _Changes, installed: Topology | None) -> _Changes:
+    """Return ``changes`` with a variation for each that only describes. With other input, none is needed."""
+    old, new = dict(leaves(raw)), dict(leaves(merged(raw, changes)))
+    for path, value in leaves(changes):
+        is_input = path.startswith(("stack.config", "provision"))
+        if is_input and old.get(path) not in (value, os.path.realpath(str(value))):
+            return changes
+    differing = (path for path in new | old if old.get(path, ...) != new.get(path, ...))
+    settings = {path: new.get(path) for path in differing if installed and only_describes(installed, path)}
+    return merged({"variation": {"settings": settings}}, changes) if settings else changes
 
 
-def _file_paths(raw: dict[str, Any], file: str) -> list[str]:
-    """Return the settings for the ``file`` of the nodes: those of the resources that bring it, or else the image's."""
-    owners = [
-        f"services.{name}.group.{index}"
-        for name, service in (raw.get("services") or {}).items()
-        for index, resource in enumerate(service.get("group", ()))
-        if file in resource.get("files", ())
-    ]
-    return [f"{owner}.files.{file}" for owner in owners or ["guest"]]
+def _setting_override(raw: _Changes, path: str, value: Any, installed: Topology | None) -> _Changes:
+    """Return the override of ``raw`` that gives the cluster ``value`` at ``path``."""
+    if re.fullmatch(FILE_PLACE, path):
+        return _file_override(raw, path, value)
+    if path.startswith(f"{OWN_NAMES}."):
+        return {"variation": {"settings": {path: value}}}
+    if path.startswith(_VARIABLE) and installed and installed.provision:
+        variable = path.removeprefix(_VARIABLE).partition(".")[0]
+        if not is_variable_used(installed.provision, variable):
+            raise ValueError(f"neither {installed.provision.program.name} nor its inputs mention {variable}")
+    if not (installed and is_configuration(path)):
+        return dict(override(raw, path, value))
+    # A setting that the installer takes is only read back.
+    varied = {"variation": {"settings": dict(leaves(value, path)) if isinstance(value, dict) else {path: value}}}
+    return varied if only_describes(installed, path) else merged(override(raw, path, value), varied)
 
 
-def _patch(current: Any, path: str, value: Any) -> Any:
-    """Return the override that sets ``path`` below ``current``. An override replaces a list, and so repeats it."""
-    keys = [key for key in current if f"{path}.".startswith(f"{key}.")] if isinstance(current, dict) else []
-    key = max(map(str, keys), key=len, default=path if path.startswith("/") else path.partition(".")[0])
-    rest = path[len(key) + 1 :]
-    if not isinstance(current, list):
-        below = current.get(key) if isinstance(current, dict) else None
-        return {key: _patch(below, rest, value) if rest else value}
-    if not key.isdecimal() or int(key) >= len(current):
-        raise ValueError(f"{key!r} is no item of a list of {len(current)}: give a number, counted from 0")
-    item = current[int(key)]
-    new = merged(item, _patch(item, rest, value)) if rest and isinstance(item, dict) else value
-    return [new if index == int(key) else other for index, other in enumerate(current)]
+def _file_override(raw: _Changes, place: str, text: Any) -> _Changes:
+    """Return the override for the resources that bring the file ``place``, or else for the variation."""
+    result: _Changes = {}
+    for name, service in (raw.get("services") or {}).items():
+        for index, resource in enumerate(service.get("group", ())):
+            if place in resource.get("files", ()):
+                path = f"services.{name}.group.{index}.files.{place}"
+                result = merged(result, override(merged(raw, result), path, text))
+    return result or {"variation": {"files": {place: text}}}
+
+
+def _checked(name: str, project_folders: Sequence[Path], changes: _Changes) -> _Changes:
+    """Return ``changes`` with a description that follows their variation, which must be able to reach the cluster.
+
+    The variation keeps only those settings that can be read back. The installer takes care of the others.
+    """
+    topology = load_with_overrides(name, project_folders, changes, "the variation")
+    if topology.is_blank:  # the caller provisions it, and asks again
+        return changes
+    try:
+        implied, reached = implied_description(topology), reconfiguration(topology).paths
+    except (ValueError, FencelineError) as error:
+        raise TopologyError(f"this would not change the cluster {name}: {error}") from error
+    settings = {path: value for path, value in topology.variation.settings.items() if path in reached}
+    variation = changes["variation"] | {"settings": settings, "described": implied}
+    changes = changes | {"variation": {key: value for key, value in variation.items() if value}}
+    return {key: value for key, value in changes.items() if value or key != "variation"}

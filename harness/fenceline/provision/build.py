@@ -40,6 +40,7 @@ from fenceline.machines.protocol import Power
 from fenceline.model.addressing import harness_address
 from fenceline.model.provision import Provision, provision_store
 from fenceline.model.provision_cache import RESULT, ProvisionResult, file_hashes, input_files, read_result
+from fenceline.model.supplied_files import KEPT_FILES
 from fenceline.model.topology import Topology
 from fenceline.observe.log import EventLog
 from fenceline.provision import mirror_proxy
@@ -149,7 +150,8 @@ class _Draft:
                     self._run(gateway)
                 with self._progress.step("discovering the cluster"):
                     found, units = discover(cluster, self._progress), running_units(cluster)
-                self._secrets |= configured_secrets(cluster, found.files) | {found.password} - {""}
+                cluster_files = {name: text for name, text in found.files.items() if name != KEPT_FILES}
+                self._secrets |= configured_secrets(cluster, cluster_files) | {found.password} - {""}
                 self._name_missing_generators()
                 started = {node: _finish(cluster, node, self._folder) for node in nodes}
                 with self._progress.step("shutting the machines down"):

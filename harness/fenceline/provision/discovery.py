@@ -28,15 +28,18 @@ from fenceline.core.errors import FencelineError, MachineError
 from fenceline.core.masking import mask
 from fenceline.core.progress import Progress
 from fenceline.core.terminal import one_line
-from fenceline.model.load import merged
 from fenceline.model.provision import OWN_CLIENT
 from fenceline.model.provision_cache import RunningUnit
+from fenceline.model.reconfiguration import configurations
+from fenceline.model.setting_paths import merged
 from fenceline.model.stack import STACKS
 from fenceline.model.storage import storage_kinds_in
+from fenceline.model.supplied_files import KEPT_FILES
+from fenceline.model.topology import Topology
 from fenceline.model.topology_fields import TopologyFields
 from fenceline.provision.services import Services
 
-_SETTLE_TIMEOUT_S = 180
+_SETTLE_TIMEOUT_S, _MAX_FILES = 180, 200
 _HAS_DC = "timeout 10 crmadmin --dc_lookup | grep -q ': .'"
 _PRINT_PATRONI_FILE = r"cat $(tr '\0' '\n' </proc/$(pgrep -ox patroni)/cmdline | grep -E '\.ya?ml$') </dev/null"
 #: Prints, for each running service: its unit, the name of its main process, and the ids of all its processes.
@@ -122,7 +125,16 @@ def _discover(cluster: ProvisionedCluster, progress: Progress) -> Discovery:
     added = topology.stack.complete_provisioning(topology, {node: cluster.session(node) for node in blank.nodes})
     description["not_tested"] = [one_line(text) for text in (*services.not_tested, *added)]
     kept = {CIB: files[CIB]} if CIB in files else {}
+    kept[KEPT_FILES] = json.dumps({node: _variable_files(topology, member) for node, member in members().items()})
     return Discovery(description, project.budget, kept, services.guarantees, services.password)
+
+
+def _variable_files(topology: TopologyFields, member: Member) -> dict[str, str]:
+    """Return the text of the files on ``member`` that a variation may edit, by their paths."""
+    commands = (f"{product.list_files} 2>/dev/null; true" for product in configurations(cast(Topology, topology)))
+    paths = [path for command in commands for path in member.output(command).splitlines() if path.startswith("/")]
+    results = {path: member.session.run(["cat", "--", path], check=False) for path in paths[:_MAX_FILES]}
+    return {path: result.out for path, result in results.items() if result.ok}
 
 
 def _configuration(cluster: ProvisionedCluster, members: dict[str, Member]) -> dict[str, str]:

@@ -20,7 +20,7 @@ from fenceline.model.event import AWAITED, Event, FaultBegin, FaultUnconfirmed, 
 from fenceline.model.load import load_with_overrides, stable_name
 from fenceline.model.saved_secrets import MissingSecretError, hidden_fields
 from fenceline.model.topology import Topology
-from fenceline.model.variation import require_effective_overrides, varied_changes
+from fenceline.model.variation import varied_changes
 from fenceline.model.verdict import Judgement
 from fenceline.observe.declared_records import vip_owner
 from fenceline.scenario.anchors import Anchors
@@ -93,7 +93,6 @@ class ScenarioContext:
         """
         if self._cluster is not None:  # a new cluster would start a new log, and hide what has happened so far
             raise FaultError(SECOND_TOPOLOGY)
-        require_effective_overrides(name, self._topologies, changes)
         changes = varied_changes(name, self._topologies, changes, self._settings)
         if fields := hidden_fields(changes):
             raise MissingSecretError(

@@ -109,7 +109,8 @@ def _prepare_template(item: pytest.Item, nextitem: pytest.Item | None, pool: Clu
     if not _can_fork(item, pool.is_kept):
         return False
     try:
-        topology = topology_of(steps_of(item)[:1], project_of(config).topologies, option(config, "release"))
+        folders, settings = project_of(config).topologies, option(config, "set")
+        topology = topology_of(steps_of(item)[:1], folders, option(config, "release"), settings)
     except (FencelineError, TopologyError):  # the scenario will report it
         return False
     seed = boot_seed_of(item)

@@ -138,11 +138,7 @@ class ClusterPool:
         try:
             cluster.up()
             # after trouble while forming, a healthy cluster may run a service on another node
-            if any(
-                cluster.services.owner(name) != topology.preferred_nodes(name)[0]
-                for name, service in topology.services.items()
-                if has_preferred_node(service)
-            ):
+            if any(cluster.services.owner(name) != home for name, home in _homes(topology).items()):
                 reset_placement(cluster)
             if snapshot:
                 self._save(cluster, snapshot)
@@ -361,10 +357,9 @@ def reset_placement(cluster: Cluster) -> None:
         FencelineError: If the cluster is not healthy within its boot deadline.
     """
     cluster.waits.healthy(cluster.boot_deadline)
-    for service, settings in cluster.topology.services.items():
-        home = cluster.topology.preferred_nodes(service)[0]
+    for service, home in _homes(cluster.topology).items():
         # ask the probing client, which knows at once; querying the cluster takes a second or more
-        if has_preferred_node(settings) and cluster.services.serving(service) != home:
+        if cluster.services.serving(service) != home:
             with cluster.progress.step(f"moving {service} back to {home}"):
                 cluster.stack.move(service, home)
                 cluster.services.wait_for_reply_from(service, home)
@@ -375,6 +370,12 @@ def reset_placement(cluster: Cluster) -> None:
                 )
                 cluster.stack.clear_moves(service)
             cluster.waits.healthy(cluster.boot_deadline)
+
+
+def _homes(topology: Topology) -> dict[str, str]:
+    """Return the node on which a scenario finds each service that has such a node."""
+    preferring = (name for name, service in topology.services.items() if has_preferred_node(service))
+    return {name: topology.preferred_nodes(name)[0] for name in preferring} | topology.variation.start_on
 
 
 def has_preferred_node(service: Service) -> bool:

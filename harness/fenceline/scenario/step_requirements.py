@@ -19,7 +19,7 @@ from fenceline.core.errors import FencelineError
 from fenceline.model.documents import parse_yaml, yaml_cause
 from fenceline.model.load import TopologyError, load_with_overrides
 from fenceline.model.topology import Topology
-from fenceline.model.variation import require_effective_overrides
+from fenceline.model.variation import varied_changes
 from fenceline.model.verdict import Harm
 from fenceline.scenario.grammar.reader import Reading, StepReader
 from fenceline.scenario.grammar.tokens import Names
@@ -163,11 +163,11 @@ def _fault_capabilities(definition: Any) -> Iterator[str]:
 
 
 def topology_of(
-    steps: Iterable[Any], project_folders: Sequence[Path] = (), release: str | None = None
+    steps: Iterable[Any], project_folders: Sequence[Path] = (), release: str | None = None, settings: Sequence[str] = ()
 ) -> Topology | None:
     """Return the topology that a scenario's ``steps`` bring up, with its overrides, or None if they bring up none.
 
-    See ``load_with_overrides`` for ``project_folders`` and ``release``.
+    See ``load_with_overrides`` for ``project_folders`` and ``release``. ``settings`` are a variation.
 
     Raises:
         TopologyError: If the topology does not exist, is invalid with the overrides, or lacks the service.
@@ -175,6 +175,7 @@ def topology_of(
     if (given := given_topology(steps)) is None:
         return None
     name, service, changes = given
+    changes = varied_changes(name, project_folders, changes, settings)
     topology = load_with_overrides(name, project_folders, changes, "the scenario", release)
     if topology.is_blank:  # its services are known only when the scenario has provisioned it
         return None
@@ -281,8 +282,6 @@ def capability_problems(
                 yield f"{path}:{step.line_number}: {SECOND_TOPOLOGY}"
             try:
                 topology = topology_of(steps, project_folders)
-                if given := given_topology(steps):
-                    require_effective_overrides(given[0], project_folders, given[2])
             except TopologyError as error:
                 yield f"{path}:{template.line_number}: {error}"
                 continue

@@ -19,6 +19,7 @@ from fenceline.model.addressing import bmc_address, management_address, pdu_addr
 from fenceline.model.documents import read_text
 from fenceline.model.fencing import BMC_USER
 from fenceline.model.strict import NODE_NAME
+from fenceline.model.supplied_files import supplied_folder
 from fenceline.model.topology import Topology
 
 CIB, COROSYNC, FILES, SETUP, REPAIR = "cib.xml", "corosync.conf", "files", "setup.sh", "repair.sh"
@@ -26,10 +27,9 @@ _PLACEHOLDER = re.compile(rf"@(bmc-user|bmc-password|(?:bmc|management|pdu) {NOD
 
 
 def _folder(topology: Topology) -> Path:
-    if topology.provision is not None:
-        return topology.provision.folder
-    assert topology.stack.config_folder is not None, "stack.config is not set"
-    return Path(topology.stack.config_folder)
+    folder = supplied_folder(topology)
+    assert folder is not None, "stack.config is not set"
+    return folder
 
 
 def read_file(topology: Topology, name: str, bmc_password: str) -> str | None:
@@ -41,7 +41,7 @@ def read_file(topology: Topology, name: str, bmc_password: str) -> str | None:
     path = confined(_folder(topology), name)
     if not path.is_file():
         return None
-    return _fill_placeholders(topology, read_text(path), bmc_password)
+    return fill_placeholders(topology, read_text(path), bmc_password)
 
 
 def seed_files(topology: Topology, node: str, seed: SeedDisk, bmc_password: str) -> None:
@@ -59,7 +59,9 @@ def seed_files(topology: Topology, node: str, seed: SeedDisk, bmc_password: str)
             seed.setup.append(f"sh -x /etc/fenceline/{name}.sh")
 
 
-def _fill_placeholders(topology: Topology, template: str, bmc_password: str) -> str:
+def fill_placeholders(topology: Topology, template: str, bmc_password: str) -> str:
+    """Return ``template`` with the values of its placeholders."""
+
     def fill(match: re.Match[str]) -> str:
         kind, _, node = match[1].partition(" ")
         if kind == "bmc-user":

@@ -2,7 +2,8 @@
 
 import pytest
 
-from fenceline.model.load import TopologyError, load_topology, merged, parse_topology
+from fenceline.model.load import TopologyError, load_topology, parse_topology
+from fenceline.model.setting_paths import merged
 from fenceline.stacks.heartbeat import config
 
 

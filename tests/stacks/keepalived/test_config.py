@@ -6,7 +6,8 @@ import pytest
 
 from fenceline.applications.nginx import seed_real_server
 from fenceline.guest.seed import SeedDisk
-from fenceline.model.load import TopologyError, load_topology, merged, parse_topology
+from fenceline.model.load import TopologyError, load_topology, parse_topology
+from fenceline.model.setting_paths import merged
 from fenceline.stacks.keepalived import config
 from fenceline.stacks.keepalived.stack import KeepalivedStack
 from tests.clocks import WAIT_TIMEOUT_S

@@ -56,7 +56,7 @@ class Case:
         needs_several: Whether it is known that none of them is enough alone.
         is_shrunk: Whether ``schedule`` is final.
         rate: How often it recurred with other seeds.
-        remedy: The lines of a diff of the topology that ends it.
+        remedy: The change that ends it: a diff of the topology or of the user's files, or commands.
         notes: The evidence for the remedy, why others were rejected, and the runs on other drivers.
         scenario: ``schedule`` as a feature, once ``Triage.results`` has added it.
     """
@@ -286,7 +286,8 @@ class Triage:
         if self._topology(case.schedule) is None:
             case.notes.append("the topology has changed since, so no remedy is tried")
             return
-        changes = [(each, remedy) for each in case.finding.changes if (remedy := self._varied(case.schedule, each))]
+        applicable = dict.fromkeys(filter(None, (self._applicable(case, each) for each in case.finding.changes)))
+        changes = [(each, remedy) for each in applicable if (remedy := self._varied(case.schedule, each))]
         for settings, remedy in changes[:_MAX_CHANGES]:
             is_remedy, evidence = self._test(case, remedy, trials)
             case.notes.append(f"{'' if is_remedy else 'no remedy: '}{' '.join(settings)}: {evidence}")
@@ -296,7 +297,13 @@ class Triage:
                 )
                 return
         if not changes:
-            case.notes.append("the diagnosis names no setting of the topology to try")
+            case.notes.append("the diagnosis names no setting to try")
+
+    def _applicable(self, case: Case, settings: tuple[str, ...]) -> tuple[str, ...]:
+        """Return ``settings``, without those that the cluster cannot take."""
+        if self._varied(case.schedule, settings):
+            return settings
+        return tuple(setting for setting in settings if self._varied(case.schedule, (setting,)))
 
     def _test(self, case: Case, remedy: Schedule, trials: Trials) -> tuple[bool, str]:
         """Return whether ``remedy`` is one, and why."""

@@ -178,13 +178,7 @@ def _add_replay(chaos: Commands) -> None:
         metavar="N",
         help="how many seeds to run, beginning with the schedule's own (default: 1, or 4 with a variation)",
     )
-    for name, metavar, text in (
-        ("--set", "PATH=VALUE", "change this setting of the topology, such as services.web.group.2.monitor=5s"),
-        ("--file", "PATH=FILE", "give the file PATH of the nodes the content of your FILE"),
-    ):
-        replay.add_argument(name, action="append", default=[], metavar=metavar, help=f"{text}; may be repeated")
-    add_deb(replay)
-    replay.add_argument("--release", choices=get_args(Release), help="use this Debian release in the guests")
+    add_variation(replay)
     replay.add_argument(
         "--bisect",
         metavar="INVARIANT",
@@ -193,6 +187,23 @@ def _add_replay(chaos: Commands) -> None:
     )
     _add_workers(replay)
     _add_machines(replay, by_schedule=True)
+
+
+def add_variation(parser: argparse.ArgumentParser) -> None:
+    """Add the options that ``fenceline.cli.commands.variation`` reads."""
+    for name, metavar, text in (
+        ("--set", "PATH=VALUE", "change this setting, such as stack.token=5s or config.cib.properties.batch-limit=4"),
+        ("--variable", "NAME=VALUE", "provision the cluster with this variable of the playbook or script"),
+        ("--file", "[NODE:]PATH=FILE", "give the file PATH of the nodes, or of NODE, the content of your FILE"),
+        ("--command", "COMMAND", "run this shell command on the first member, once the cluster is up"),
+        ("--member-command", "COMMAND", "the same on every member"),
+    ):
+        destination = f"{name[2:].replace('-', '_')}s" if "command" in name else name[2:]
+        parser.add_argument(
+            name, action="append", default=[], dest=destination, metavar=metavar, help=f"{text}; may be repeated"
+        )
+    add_deb(parser)
+    parser.add_argument("--release", choices=get_args(Release), help="use this Debian release in the guests")
 
 
 def _add_triage(chaos: Commands) -> None:

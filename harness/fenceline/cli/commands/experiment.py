@@ -16,6 +16,7 @@ from fenceline.cli.arguments.base import LATEST
 from fenceline.cli.commands import chaos
 from fenceline.cli.commands.cluster import interrupt_on_termination, log_progress
 from fenceline.cli.commands.runs import latest_run
+from fenceline.cli.commands.variation import provision_variation, variation_settings
 from fenceline.core.disk_space import DiskFullError
 from fenceline.core.project import Project, current_project
 from fenceline.core.trust import ALLOW_EXECUTABLE, ALLOW_PATH
@@ -23,7 +24,6 @@ from fenceline.judge.declarations import check, observable_result
 from fenceline.judge.registry import INVARIANTS
 from fenceline.judge.timeline.history import History
 from fenceline.judge.verdict import load_run
-from fenceline.model.documents import read_text
 from fenceline.model.event import Expectation, Step
 from fenceline.model.verdict import Verdict
 from fenceline.replay.saved_run import NotReplayableError, differences, load_saved
@@ -37,7 +37,7 @@ _BISECT_SKIP = 125
 
 def replay(args: argparse.Namespace) -> int:
     """Run ``args.schedule`` with ``args.times`` seeds. With a variation, run that too, and compare the two."""
-    project, settings = current_project(), _settings(args)
+    project, settings = current_project(), variation_settings(args)
     if args.deb and args.scheduler:
         raise chaos.ChaosError("--deb names files on this host, which a fleet's workers lack: leave out --scheduler")
     for deb in (deb for deb in args.deb if not (Path(deb).is_file() or any(Path(deb).glob("*.deb")))):
@@ -93,20 +93,6 @@ def _invariant_verdict(invariant: str, outcome: Outcome) -> Verdict:
     return verdict if verdict is Verdict.FAIL or (is_complete and is_valid) else Verdict.UNKNOWN
 
 
-def _settings(args: argparse.Namespace) -> list[str]:
-    """Return the variation of ``args``, without its packages."""
-    settings = [*args.set, *([f"guest.release={args.release}"] if args.release else [])]
-    for assignment in args.file:
-        path, _, source = assignment.partition("=")
-        if not (path.startswith("/") and source):
-            raise chaos.ChaosError(f"--file {assignment}: write PATH=FILE, such as /etc/app.conf=new.conf")
-        try:
-            settings.append(f"{path}={json.dumps(read_text(Path(source)), ensure_ascii=False)}")
-        except (OSError, ValueError) as error:
-            raise chaos.ChaosError(f"--file {source}: not a readable text: {error}") from error
-    return settings
-
-
 def _schedules(args: argparse.Namespace, project: Project, settings: list[str], seeds: int) -> list[Schedule]:
     arms = [schedule := chaos.checked_schedule(args, project)]
     topology = topology_of(schedule, project.topologies)
@@ -120,6 +106,7 @@ def _schedules(args: argparse.Namespace, project: Project, settings: list[str], 
         ALLOW_PATH.grant(debs)
         ALLOW_EXECUTABLE.grant(True)
     if settings:
+        provision_variation(schedule.topology, project, schedule.changes, settings)
         arms.append(varied(schedule, settings, project.topologies))
     return [seeded(arm, number) for number in range(seeds) for arm in (arms[-1:] if args.bisect else arms)]
 

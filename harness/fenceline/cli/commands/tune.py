@@ -16,15 +16,15 @@ from fenceline.chaos.tuning.candidates import TuningError, named
 from fenceline.chaos.tuning.schedules import MIN_PAUSE_S, Demand
 from fenceline.chaos.tuning.search import Row, Tuning, UndecidedError
 from fenceline.cli.commands.chaos import INTERRUPTED, VIOLATED, output_folder
-from fenceline.cli.commands.cluster import interrupt_on_termination, log_progress
+from fenceline.cli.commands.cluster import interrupt_on_termination, log_progress, provisioned_topology
 from fenceline.cli.commands.formatting import table
 from fenceline.cli.commands.nightly import run_study
 from fenceline.core.clock import HOST_CLOCK
 from fenceline.core.paths import confined, replace_file
 from fenceline.core.project import Project, current_project
 from fenceline.machines.drivers import repeatable_driver
-from fenceline.model.described_settings import remedy
-from fenceline.model.load import load_topology, name_for_schedules
+from fenceline.model.described_settings import only_describes
+from fenceline.model.load import name_for_schedules
 from fenceline.model.topology import Topology
 
 #: The file that marks a folder of runs in real time as useless.
@@ -64,12 +64,7 @@ def tune(args: argparse.Namespace) -> int:
 
 def _tuning(args: argparse.Namespace, project: Project) -> Tuning:
     """Return the tuning that ``args`` ask for. Every mistake in them is reported here, before anything runs."""
-    topology = load_topology(args.topology, project.topologies)
-    if topology.stack.runs_own_configuration:
-        raise TuningError(
-            f"{args.topology} runs your own configuration files, which tune does not edit: describe the cluster by a "
-            f"topology's settings, or {remedy(topology)}"
-        )
+    topology = provisioned_topology(args.topology)
     if not args.vary and not topology.stack.with_timeout(60):
         raise TuningError(f"the timeouts of the stack {topology.stack.kind} are not known: name some with --vary")
     if args.driver == repeatable_driver():
@@ -105,6 +100,8 @@ def _worst_placement(topology: Topology, service: str) -> list[str]:
     if order[0] == nodes[0]:
         return []
     log_progress(f"{service} starts on {order[0]}, because the fencing of that node is delayed most")
+    if only_describes(topology, f"services.{service}.domain"):
+        return [f"variation.start_on.{service}={order[0]}"]
     return [f"services.{service}.domain.nodes={json.dumps(order)}", f"services.{service}.domain.ordered=true"]
 
 

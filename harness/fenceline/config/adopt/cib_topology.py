@@ -36,7 +36,6 @@ from fenceline.config.formats.cib.values import INFINITY, UNPROMOTED_ROLES, pars
 from fenceline.config.formats.cib.view import Cib, Primitive, deep_copy
 from fenceline.config.formats.names import identifier
 from fenceline.config.formats.xml_tree import Element
-from fenceline.config.lint import changes
 from fenceline.config.lint.diagnostic import SHOWN_BY_REJOIN, Diagnostic
 from fenceline.config.source.agent_catalog import (
     CLUSTER_FILESYSTEMS,
@@ -49,6 +48,7 @@ from fenceline.config.source.failover_budget import Durations, failover_budget, 
 from fenceline.config.source.placement import allowed_nodes, is_leftover, units_on_replicas
 from fenceline.config.source.source_config import SourceConfig
 from fenceline.core.errors import FencelineError
+from fenceline.model import cib_changes as changes
 from fenceline.model.addressing import address
 from fenceline.model.hardware import HARDWARE
 from fenceline.model.topology import Topology

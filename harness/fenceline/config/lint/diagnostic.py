@@ -20,9 +20,9 @@ from dataclasses import asdict, dataclass, replace
 from typing import Literal, cast
 
 from fenceline.config.formats.source import Location
-from fenceline.config.lint.changes import Change
 from fenceline.config.source.source_config import CibConfig, SourceConfig
 from fenceline.core.registry import Registry
+from fenceline.model.cib_changes import Change
 
 # Values for ``shown_by``, the scenario that demonstrates a problem on a running cluster. ``fenceline adopt``
 # picks the scenarios that it generates by matching words in these texts.

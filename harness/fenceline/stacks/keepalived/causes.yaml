@@ -25,22 +25,23 @@ monitor-slow:
   is_symptom: true
   purpose: The interval and `fall` keep one failed check from moving the address.
   try:
-  - {stack.check_interval: at most 1s, "stack.track_scripts.*.interval": at most 1s, "stack.track_scripts.*.fall": 2}
+  - {stack.check_interval: at most 1s, "stack.track_scripts.*.interval": at most 1s, "stack.track_scripts.*.fall": 2,
+     "*.vrrp_script.*.fall": at most 2}
 check-failed:
   is_symptom: true
   purpose: A low `fall` moves the address sooner.
   try:
-  - {"stack.track_scripts.*.fall": 3}
+  - {"stack.track_scripts.*.fall": 3, "*.vrrp_script.*.fall": at least 3}
 weight-too-small: &weight
   purpose: A weight leaves the address on a failing node if the backup is no better.
   try:
-  - {stack.check_weight: 0, "stack.track_scripts.*.weight": 0}
+  - {stack.check_weight: 0, "stack.track_scripts.*.weight": 0, "*.vrrp_script.*.weight": 0}
 no-preemption: *weight
 failback:
   purpose: Preemption restores the planned placement, at the cost of a second outage.
 master-at-boot:
   try:
-  - {"stack.states.*": BACKUP}
+  - {"stack.states.*": BACKUP, "*.vrrp_instance.*.state": BACKUP}
 no-failback:
   purpose: Without preemption, a node that returns causes no second outage.
   try:

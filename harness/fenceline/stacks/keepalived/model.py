@@ -10,6 +10,7 @@ from fenceline.model.topology_view import TopologyView
 from fenceline.stacks.keepalived.settings import Extra, KeepalivedSettings
 
 if TYPE_CHECKING:
+    from fenceline.model.configuration import Configuration
     from fenceline.model.topology import Topology
 
 __all__ = ["Extra", "Keepalived"]  # Extra.__module__ names this module, so pickle looks for it here
@@ -22,6 +23,11 @@ class Keepalived(KeepalivedSettings):
         from fenceline.stacks.keepalived.validation import problems
 
         return problems(cast("Topology", topology))
+
+    def configurations(self, topology: Topology) -> list[Configuration]:
+        from fenceline.stacks.keepalived.configuration import KeepalivedConfiguration
+
+        return [KeepalivedConfiguration(topology)]
 
     def diagnosis(self, failure: Any) -> Any:
         from fenceline.stacks.keepalived.diagnosis import KeepalivedDiagnosis

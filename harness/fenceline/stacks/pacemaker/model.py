@@ -11,6 +11,7 @@ from fenceline.model.virtual_machines import is_virtual_machine
 from fenceline.stacks.pacemaker.settings import PacemakerSettings
 
 if TYPE_CHECKING:
+    from fenceline.model.configuration import Configuration
     from fenceline.model.topology import Topology
 
 
@@ -29,6 +30,12 @@ class Pacemaker(PacemakerSettings):
             settings.builtin_daemon if is_virtual_machine(settings) and resource.kind == "vip" else resource,
             settings.group,
         )
+
+    def configurations(self, topology: Topology) -> list[Configuration]:
+        from fenceline.stacks.pacemaker.cib_configuration import CibConfiguration
+        from fenceline.stacks.pacemaker.corosync_configuration import CorosyncConfiguration
+
+        return [CorosyncConfiguration(topology), CibConfiguration(topology)]
 
     def problems(self, topology: TopologyView) -> list[str]:
         from fenceline.stacks.pacemaker.validation import problems

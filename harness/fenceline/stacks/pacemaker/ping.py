@@ -24,26 +24,13 @@ def add_ping(resources: ET.Element, constraints: ET.Element, topology: Topology)
     primitive = ET.SubElement(
         add_clone(resources, NAME), "primitive", {"id": NAME, "class": "ocf", "provider": "pacemaker", "type": "ping"}
     )
-    add_attributes(
-        primitive,
-        "instance_attributes",
-        f"{NAME}-parameters",
-        {
-            "host_list": " ".join(str(ping_address(topology, host)) for host in ping.hosts),
-            "dampen": format_duration(ping.dampen),
-            "multiplier": str(ping.multiplier),
-            "attempts": str(ping.attempts),
-            "timeout": f"{ping.timeout:.0f}",
-            "use_fping": "0",
-        },
-    )
+    add_attributes(primitive, "instance_attributes", f"{NAME}-parameters", parameters(topology, ping))
     operations = ET.SubElement(primitive, "operations")
-    timeout_s = ping.timeout * ping.attempts * len(ping.hosts) + 20
-    add_operation(operations, NAME, "monitor", ping.monitor, timeout_s)
-    add_operation(operations, NAME, "start", 0, timeout_s)
+    add_operation(operations, NAME, "monitor", ping.monitor, timeout_s(ping))
+    add_operation(operations, NAME, "start", 0, timeout_s(ping))
     for service in ping.services or topology.services:
         members = resources.findall(f".//group[@id='{service}']/primitive")
-        for suffix, score, conditions in _rules(ping, len(members) * NO_FAILBACK_STICKINESS):
+        for suffix, score, conditions in rules(ping, len(members) * NO_FAILBACK_STICKINESS):
             identity = f"{service}-by-{NAME}{suffix}"
             constraint = ET.SubElement(constraints, "rsc_location", id=identity, rsc=resource_of(topology, service))
             rule = ET.SubElement(constraint, "rule", {"id": f"{identity}-rule", **score, "boolean-op": "or"})
@@ -51,7 +38,35 @@ def add_ping(resources: ET.Element, constraints: ET.Element, topology: Topology)
                 ET.SubElement(rule, "expression", {"id": f"{identity}-{name}", "attribute": _ATTRIBUTE, **condition})
 
 
-def _rules(ping: Ping, stickiness: int) -> Iterator[tuple[str, dict[str, str], dict[str, dict[str, str]]]]:
+def parameters(topology: Topology, ping: Ping) -> dict[str, str]:
+    """Return the parameters of the agent."""
+    return {
+        "host_list": " ".join(str(ping_address(topology, host)) for host in ping.hosts),
+        "dampen": format_duration(ping.dampen),
+        "multiplier": str(ping.multiplier),
+        "attempts": str(ping.attempts),
+        "timeout": f"{ping.timeout:.0f}",
+        "use_fping": "0",
+    }
+
+
+def timeout_s(ping: Ping) -> float:
+    """Return the timeout of the agent's operations."""
+    return ping.timeout * ping.attempts * len(ping.hosts) + 20
+
+
+def rule_words(score: dict[str, str], conditions: dict[str, dict[str, str]]) -> list[str]:
+    """Return one of the ``rules`` as pcs takes it."""
+    words = [f"{name}={value}" for name, value in score.items()]
+    for number, condition in enumerate(conditions.values()):
+        if number:
+            words.append("or")
+        operation = condition["operation"]
+        words += [_ATTRIBUTE, operation, condition["value"]] if "value" in condition else [operation, _ATTRIBUTE]
+    return words
+
+
+def rules(ping: Ping, stickiness: int) -> Iterator[tuple[str, dict[str, str], dict[str, dict[str, str]]]]:
     """Yield (suffix of the id, score, alternative conditions by name) for a service that does not fail back.
 
     ``stickiness`` is the sum over its resources.

@@ -14,7 +14,7 @@ restart-in-place:
 replica-lag:
   purpose: The limit bounds the commits that a failover loses.
   try:
-  - {stack.maximum_lag_on_failover: 1048576}
+  - {"*.maximum_lag_on_failover": 1048576}
 no-fencing:
   try:
   - {stack.watchdog: required}

@@ -10,6 +10,7 @@ from fenceline.model.topology_view import TopologyView
 from fenceline.stacks.patroni.settings import PatroniSettings
 
 if TYPE_CHECKING:
+    from fenceline.model.configuration import Configuration
     from fenceline.model.topology import Topology
 
 
@@ -21,6 +22,11 @@ class Patroni(PatroniSettings):
         from fenceline.stacks.patroni.provisioned import live_settings
 
         return live_settings(session, document)
+
+    def configurations(self, topology: Topology) -> list[Configuration]:
+        from fenceline.stacks.patroni.configuration import PatroniConfiguration
+
+        return [PatroniConfiguration(topology)]
 
     def diagnosis(self, failure: Any) -> Any:
         from fenceline.stacks.patroni.diagnosis import PatroniDiagnosis

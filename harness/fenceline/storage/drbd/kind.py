@@ -22,6 +22,7 @@ from fenceline.storage.drbd.model import Drbd
 
 if TYPE_CHECKING:
     from fenceline.guest.seed import SeedDisk
+    from fenceline.model.configuration import Configuration
     from fenceline.model.topology import Filesystem, Topology
 
 _WATCH = Path(__file__).with_name("watch.py")
@@ -141,6 +142,11 @@ class DrbdKind(StorageKind):
             for index, drbd in enumerate(self.settings(topology))
             for name, limit_s in limits_s.items()
         }
+
+    def configurations(self, topology: Topology) -> list[Configuration]:
+        from fenceline.storage.drbd.configuration import DrbdConfiguration
+
+        return [DrbdConfiguration(topology)]
 
     def diagnosis(self, failure: Any) -> Any:
         from fenceline.storage.drbd.diagnosis import DrbdDiagnosis

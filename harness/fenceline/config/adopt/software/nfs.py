@@ -11,9 +11,9 @@ from fenceline.config.adopt.software.recipe import Recipe, Site, removed
 from fenceline.config.adopt.supplied import Supplied
 from fenceline.config.formats.cib.values import is_true
 from fenceline.config.formats.cib.view import Primitive
-from fenceline.config.lint import changes
 from fenceline.config.lint.diagnostic import SHOWN_BY_HANG, SHOWN_BY_MOVE, SHOWN_BY_REJOIN, Diagnostic
 from fenceline.config.source.failover_budget import nfs_grace_s
+from fenceline.model import cib_changes as changes
 
 _UNIT = "systemd:nfs-server"
 

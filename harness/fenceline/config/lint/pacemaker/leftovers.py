@@ -8,7 +8,6 @@ from datetime import datetime
 
 from fenceline.config.formats.cib.values import INFINITY, NODE_STATES, UNPROMOTED_ROLES, is_true, score_or_zero
 from fenceline.config.formats.xml_tree import Element, parse_xml
-from fenceline.config.lint import changes
 from fenceline.config.lint.diagnostic import (
     SHOWN_BY_NOTHING,
     SHOWN_BY_POWER_LOSS,
@@ -19,6 +18,7 @@ from fenceline.config.lint.diagnostic import (
     rule,
 )
 from fenceline.config.source.source_config import CibConfig, SourceConfig
+from fenceline.model import cib_changes as changes
 
 
 def _has_expired(constraint: Element) -> bool:

@@ -41,6 +41,18 @@ class PacemakerDiagnosis(Diagnosis):
         self._cib = self._inputs.at(failure.end_ns)
         self._fencings, self._service = Fencings(failure, self._inputs), ServiceResources(failure, self._inputs)
 
+    def concerned_settings(self, cause: Cause, settings: dict[str, str]) -> dict[str, str]:
+        """Keep only the operations of the agents that ``cause`` names, or else of all but the fence devices."""
+        agents = {path.removesuffix("agent"): value for path, value in settings.items() if path.endswith(".agent")}
+        words = set(re.split("[:+]", cause.name))
+        named = {resource for resource, agent in agents.items() if agent.rpartition(":")[2] in words}
+        concerned = named or {resource for resource, agent in agents.items() if not agent.startswith("stonith:")}
+        return {
+            path: value
+            for path, value in settings.items()
+            if ".operations." not in path or path.partition("operations.")[0] in concerned
+        }
+
     # -- downtime --
 
     def waits(self) -> Iterator[Wait]:

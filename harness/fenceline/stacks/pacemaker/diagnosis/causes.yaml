@@ -114,6 +114,7 @@ monitor-shallow:Filesystem:
 no-link-monitor:
   try:
   - {stack.ping: {hosts: [client], rule: relocate, attempts: 1, timeout: 1s, monitor: 5s, dampen: 8s}}
+  - {stack.ping: {hosts: [client], rule: must, attempts: 1, timeout: 1s, monitor: 5s, dampen: 8s}}
 link-monitor-slow:
   purpose: These keep the service in place if one ping is lost, or if all nodes lose the pinged host.
   try:
@@ -174,6 +175,7 @@ location-ban:
   try:
   - {stack.ping.rule: relocate}
   - {services.$service.domain.restricted: false}
+  - {"config.cib.constraints.cli-*": ""}
 no-location:
   try:
   - {"*.symmetric-cluster": true}

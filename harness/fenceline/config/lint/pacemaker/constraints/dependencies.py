@@ -10,11 +10,11 @@ from collections.abc import Iterable, Iterator
 from fenceline.config.formats.cib.values import PROMOTED_ROLES, UNPROMOTED_ROLES, score_or_zero
 from fenceline.config.formats.cib.view import Cib
 from fenceline.config.formats.xml_tree import Element
-from fenceline.config.lint import changes
 from fenceline.config.lint.diagnostic import SHOWN_BY_KILL, SHOWN_BY_TAKEOVER, Diagnostic, cib_rule, diagnostic_at, rule
 from fenceline.config.lint.pacemaker.constraints.prerequisites import HELPER_AGENTS, is_mandatory_order
 from fenceline.config.source.agent_catalog import ADDRESS_AGENTS, STORAGE_AGENTS, WEB_SERVER
 from fenceline.config.source.source_config import CibConfig, SourceConfig
+from fenceline.model import cib_changes as changes
 
 #: Roles that match any instance. "Unpromoted" is not one: a read-only address may follow those instances on purpose.
 ANY_ROLE = ("", "started")

@@ -8,7 +8,6 @@ from collections.abc import Iterator
 from fenceline.config.formats.cib.fencing import TEST_ONLY_AGENTS, fence_targets, is_sbd
 from fenceline.config.formats.cib.values import parse_seconds, score_or_zero
 from fenceline.config.formats.cib.view import short_name
-from fenceline.config.lint import changes
 from fenceline.config.lint.diagnostic import (
     RULES,
     SHOWN_BY_HANG,
@@ -31,6 +30,7 @@ from fenceline.config.source.fence_devices import (
 )
 from fenceline.config.source.placement import allowed_nodes, location_scores, nothing_may_run
 from fenceline.config.source.source_config import CibConfig, SourceConfig
+from fenceline.model import cib_changes as changes
 
 _EXCESSIVE_DELAY_S = 60.0  # Delays of 5 to 30 s are usual.
 #: Agents that do not wait for the power to go off.

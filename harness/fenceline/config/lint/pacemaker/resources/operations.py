@@ -10,7 +10,6 @@ from fenceline.config.formats.cib.values import PROMOTED_ROLES, is_true, parse_s
 from fenceline.config.formats.cib.view import Primitive
 from fenceline.config.formats.typos import intended_name
 from fenceline.config.formats.xml_tree import Element
-from fenceline.config.lint import changes
 from fenceline.config.lint.diagnostic import (
     SHOWN_BY_KILL,
     SHOWN_BY_REJOIN,
@@ -25,6 +24,7 @@ from fenceline.config.source.agent_catalog import LONG_MONITOR_INTERVALS_S, STOR
 from fenceline.config.source.custom_agents import minimum_timeout_s
 from fenceline.config.source.failover_budget import MAX_MONITOR_INTERVAL_S, budget_text
 from fenceline.config.source.source_config import CibConfig, SourceConfig
+from fenceline.model import cib_changes as changes
 
 #: A migration-threshold this large is never reached in practice.
 _UNREACHABLE_THRESHOLD = 1000

@@ -1,0 +1,122 @@
+"""The settings of keepalived: ``global_defs.KEYWORD``, and ``BLOCK.NAME.KEYWORD`` for an instance or a script.
+
+A keyword that takes no value, such as ``nopreempt``, has the value ``true``. See keepalived.conf(5).
+"""
+
+from __future__ import annotations
+
+import posixpath
+import re
+from collections.abc import Iterator, Mapping
+from fnmatch import fnmatchcase
+from typing import Any
+
+from fenceline.core import block_text
+from fenceline.core.block_text import Statement
+from fenceline.model.configuration import Configuration, Files, Shell
+from fenceline.model.units import format_duration
+from fenceline.stacks.keepalived.settings import settings_of
+
+_MAIN = "/etc/keepalived/keepalived.conf"
+_NAMED_BLOCKS = ("vrrp_instance", "vrrp_script")
+_INCLUDE = re.compile(r'^[ \t]*include[rmwba]?[ \t]+"?([^\s"]+)', re.MULTILINE)
+#: On SIGUSR1, keepalived writes what it has made of its files. The unit may have a /tmp of its own.
+_DUMP = """\
+p=$(pgrep -ox keepalived) || exit; f=/proc/$p/root/tmp/keepalived.data; rm -f $f; kill -USR1 $p
+for i in 1 2 3 4 5 6 7 8 9 10; do sleep 0.2; [ -s $f ] && break; done; sleep 0.2; cat $f"""
+#: The labels of dump_vrrp and dump_vscript in vrrp/vrrp_data.c.
+_DUMPED_BLOCKS = {"VRRP Instance": "vrrp_instance", "VRRP Script": "vrrp_script"}
+_DUMPED = {
+    "vrrp_instance": {"Advert interval": "advert_int", "Priority": "priority", "VRRP Version": "version"},
+    "vrrp_script": {"Interval": "interval", "Weight": "weight", "Rise": "rise", "Fall": "fall"},
+}
+
+
+class KeepalivedConfiguration(Configuration):
+    """Edits keepalived.conf and the files that it includes."""
+
+    name = "keepalived"
+    list_files = "find -L /etc/keepalived -type f -size -1024k"
+
+    def stated(self, files: Files) -> dict[str, str]:
+        return {
+            f"{prefix}.{setting.key}": setting.value or "true"
+            for path in _used(files)
+            for prefix, block in _blocks(files[path])
+            for setting in block.settings()
+        }
+
+    def read(self, shell: Shell) -> dict[str, str]:
+        """Return the settings of the member's files, corrected by the values that keepalived reports."""
+        texts = shell(f"{self.list_files} -printf '\\0%p\\0' -exec cat {{}} ';'").split("\0")
+        return self.stated(dict(zip(texts[1::2], texts[2::2], strict=False))) | dict(_dumped(shell(_DUMP)))
+
+    def own_settings(self, path: str, files: Files) -> dict[str, str] | None:
+        stack, stated = settings_of(self.topology), self.stated(files)
+        instances, scripts = (_prefixes(files, kind) for kind in _NAMED_BLOCKS)
+        if path == "stack.advert_interval" and instances:
+            if stack.advert_interval % 1 and any(_version(stated, each) == "2" for each in instances):
+                raise ValueError(f"{path}: its instances use VRRP version 2, which counts whole seconds")
+            return {f"{each}.advert_int": f"{stack.advert_interval:g}" for each in instances}
+        if path == "stack.preempt_delay" and instances:
+            return {f"{each}.preempt_delay": f"{stack.preempt_delay:g}" for each in instances}
+        if path == "stack.check_interval" and scripts:
+            return {f"{each}.interval": f"{stack.check_interval:g}" for each in scripts}
+        if path == "stack.check_weight" and scripts:
+            return {f"{each}.weight": str(stack.check_weight) for each in scripts}
+        return None
+
+    def described(self, settings: Mapping[str, str]) -> dict[str, Any]:
+        texts = (value for name, value in settings.items() if name.endswith(".advert_int"))
+        intervals_s = [float(text) for text in texts if re.fullmatch(r"[0-9]{1,3}(\.[0-9]{1,6})?", text)]
+        return {"stack.advert_interval": format_duration(max(intervals_s, default=1.0) or 1.0)} if settings else {}
+
+    def edited_files(self, settings: Mapping[str, str], files: Files) -> dict[str, str]:
+        edited = {path: files[path] for path in _used(files)}
+        for name, value in settings.items():
+            prefix, _, key = name.rpartition(".")
+            statement = "" if value in ("", "false") else key if value == "true" else f"{key} {value}"
+            found = [(path, block) for path, text in edited.items() for each, block in _blocks(text) if each == prefix]
+            if not found:
+                known = dict.fromkeys(each for text in edited.values() for each, _ in _blocks(text))
+                raise ValueError(f"keepalived.conf has no block {prefix!r}; there are {', '.join(known)}")
+            path, block = found[-1]
+            edited[path] = block_text.replaced(
+                edited[path], block_text.set_statement(edited[path], block, key, statement)
+            )
+        return edited
+
+
+def _used(files: Files) -> list[str]:
+    """Return the main file, and those of ``files`` that it includes."""
+    used = [_MAIN] if _MAIN in files else []
+    for path in used:  # it grows
+        for pattern in _INCLUDE.findall(files[path]):
+            full = posixpath.normpath(posixpath.join(posixpath.dirname(path), re.sub(r"\{[^}]*\}", "*", pattern)))
+            used += [each for each in sorted(files) if fnmatchcase(each, full) and each not in used]
+    return used
+
+
+def _blocks(text: str) -> Iterator[tuple[str, Statement]]:
+    """Yield the blocks with settings, each with the beginning of their names."""
+    root = block_text.parse(text)
+    yield from (("global_defs", block) for block in root.blocks("global_defs"))
+    yield from ((f"{kind}.{block.value}", block) for kind in _NAMED_BLOCKS for block in root.blocks(kind))
+
+
+def _prefixes(files: Files, kind: str) -> list[str]:
+    return [prefix for path in _used(files) for prefix, _ in _blocks(files[path]) if prefix.startswith(f"{kind}.")]
+
+
+def _version(stated: Mapping[str, str], instance: str) -> str:
+    return stated.get(f"{instance}.version") or stated.get("global_defs.vrrp_version", "2")
+
+
+def _dumped(dump: str) -> Iterator[tuple[str, str]]:
+    kind = name = ""
+    for line in dump.splitlines():
+        label, _, value = line.strip().partition(" = ")
+        if not line.startswith("  "):
+            kind, name = _DUMPED_BLOCKS.get(label, ""), value
+        elif (key := _DUMPED.get(kind, {}).get(label)) and (number := re.match(r"-?[0-9]{1,9}(\.[0-9]+)?", value)):
+            yield f"{kind}.{name}.{key}", f"{float(number[0]) / (1000 if 'milli' in value else 1):g}"

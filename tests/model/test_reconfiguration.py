@@ -1,0 +1,223 @@
+"""A variation of the user's own cluster becomes a diff of their file or a command, and a value to read back."""
+
+from pathlib import Path
+
+import pytest
+import yaml
+
+from fenceline.chaos.experiment import settings_diff
+from fenceline.config.source.tools import find_tools
+from fenceline.model.load import TOPOLOGY_DIR, TopologyError, load_with_overrides
+from fenceline.model.reconfiguration import reconfiguration
+from fenceline.model.saved_secrets import masked
+from fenceline.model.setting_paths import merged
+from fenceline.model.variation import varied_changes
+from fenceline.stacks.pacemaker.cib_settings import CibSettings
+
+COROSYNC = "totem {\n\tversion: 2\n\ttoken: 10000\n}\nquorum {\n\tprovider: corosync_votequorum\n\ttwo_node: 1\n}\n"
+CIB = """<cib crm_feature_set="3.16.1" validate-with="pacemaker-3.7" epoch="1" num_updates="0" admin_epoch="0">
+<configuration>
+<crm_config><cluster_property_set id="cib-bootstrap-options">
+  <nvpair id="o1" name="stonith-enabled" value="true"/></cluster_property_set></crm_config>
+<nodes><node id="1" uname="rs-01"/><node id="2" uname="rs-02"/></nodes>
+<resources>
+  <primitive id="f1" class="stonith" type="fence_ipmilan"><instance_attributes id="f1a">
+    <nvpair id="f1i" name="ip" value="192.0.2.1"/><nvpair id="f1h" name="pcmk_host_list" value="rs-01"/>
+  </instance_attributes></primitive>
+  <primitive id="f2" class="stonith" type="fence_ipmilan"><instance_attributes id="f2a">
+    <nvpair id="f2i" name="ip" value="192.0.2.2"/><nvpair id="f2h" name="pcmk_host_map" value="rs-02:7"/>
+  </instance_attributes></primitive>
+  <group id="web"><primitive id="www" class="ocf" provider="heartbeat" type="nginx"><operations>
+    <op id="m" name="monitor" interval="60s" timeout="30s" on-fail="block"/></operations></primitive></group>
+</resources>
+<constraints><rsc_location id="cli-ban-web-on-rs-02" rsc="web" node="rs-02" score="-INFINITY"/></constraints>
+</configuration><status/></cib>"""
+VRRP = "vrrp_instance VI_1 {\n  state BACKUP\n  advert_int 5\n  authentication {\n    auth_pass hush1234\n  }\n}\n"
+SCRIPT = "vrrp_script chk {\n  script /bin/true\n  interval 9\n}\n"
+DRBD = "resource {name} {{\n  protocol A;\n  net {{ timeout 60; }}\n  on a {{ disk /dev/sdb; }}\n}}\n"
+PATRONI = "scope: s\nbootstrap:\n  dcs:\n    ttl: 30\nwatchdog:\n  mode: off  # later\n"
+KEEPALIVED = "files/etc/keepalived/keepalived.conf"
+
+
+@pytest.fixture
+def own(tmp_path):
+    """Return a function that varies a shipped topology which runs ``files``."""
+
+    def vary(shipped, files, *settings, **overrides):
+        for name, text in files.items():
+            (tmp_path / "own" / name).parent.mkdir(parents=True, exist_ok=True)
+            (tmp_path / "own" / name).write_text(text)
+        raw = yaml.safe_load((TOPOLOGY_DIR / f"{shipped}.yaml").read_text())
+        raw = merged(merged(raw, overrides), {"name": "own", "stack": {"config": "../own"}})
+        (folder := tmp_path / "topologies").mkdir(exist_ok=True)
+        (folder / "own.yaml").write_text(yaml.safe_dump(raw, sort_keys=False))
+        return load_with_overrides("own", [folder], varied_changes("own", [folder], None, settings), "")
+
+    return vary
+
+
+def pacemaker(own, *settings, **overrides):
+    return own("web-iscsi", {"cib.xml": CIB, "corosync.conf": COROSYNC}, *settings, **overrides)
+
+
+def changed_lines(topology):
+    return [
+        line for line in reconfiguration(topology).proposal() if line[:1] in "+-" and line[:3] not in ("+++", "---")
+    ]
+
+
+def test_the_token_changes_one_line_of_the_user_s_file_and_is_read_back(own):
+    topology = pacemaker(own, "stack.token=3s")
+    assert changed_lines(topology) == ["-\ttoken: 10000", "+\ttoken: 3000"]
+    assert topology.stack.token == 3
+    assert reconfiguration(topology).expected == dict.fromkeys(
+        ("rs-01", "rs-02"), {"config.corosync.totem.token": "3000"}
+    )
+
+
+def test_the_proposed_token_leaves_out_what_corosync_adds(own):
+    nodes = {"rs-03": {}, "rs-04": {}}
+    topology = pacemaker(own, "stack.token=5s", nodes=nodes, stack={"quorum": {"policy": "majority"}})
+    assert changed_lines(topology)[1] == "+\ttoken: 3700"
+    with pytest.raises(TopologyError, match="adds 1300 ms"):
+        pacemaker(own, "stack.token=1s", nodes=nodes, stack={"quorum": {"policy": "majority"}})
+
+
+def test_a_generated_cluster_says_which_token_to_copy():
+    three = {"nodes": {"rs-03": {}}, "stack": {"quorum": {"policy": "majority"}}}
+    before, after = (
+        load_with_overrides("web-iscsi", [], varied_changes("web-iscsi", [], three, settings), "")
+        for settings in ([], ["stack.token=5s"])
+    )
+    assert list(settings_diff(before, after))[-2:] == [
+        "+ stack.token: 5s",
+        "# in your corosync.conf, write token: 4350, to which Corosync adds 650 ms",
+    ]
+
+
+@pytest.mark.parametrize(
+    "setting", ["config.corosync.totem.token=20000", '/etc/corosync/corosync.conf="totem {\\ntoken: 20000\\n}"']
+)
+def test_the_description_follows_the_software_s_own_setting(own, setting):
+    assert pacemaker(own, setting).stack.token == 20
+
+
+CHANGES = [
+    ("fencing.priority_delay=5s", "pcs property set priority-fencing-delay=5s"),
+    ("fencing.delay.rs-01=9s", "pcs stonith update f1 pcmk_delay_base=9s"),
+    ("fencing.delay.rs-02=9s", "pcs stonith update f2 pcmk_delay_base=9s"),
+    ("stack.migration_threshold=2", "pcs resource defaults update migration-threshold=2"),
+    ("stack.operation_defaults.timeout=44s", "pcs resource op defaults update timeout=44s"),
+    ("services.web.group.2.monitor=5s", "pcs resource update www op monitor interval=5s timeout=30s on-fail=block"),
+    (
+        "config.cib.resources.www.operations.monitor.on-fail=restart",
+        "pcs resource update www op monitor interval=60s timeout=30s on-fail=restart",
+    ),
+    ("config.cib.resources.f1.operations.monitor.interval=70s", "pcs stonith update f1 op monitor interval=70s"),
+    ("config.cib.resources.web.meta.resource-stickiness=7", "pcs resource meta web resource-stickiness=7"),
+    ("config.cib.constraints.cli-ban-web-on-rs-02=", "pcs constraint remove cli-ban-web-on-rs-02"),
+    (
+        "stack.ping={hosts: [client], rule: must}",
+        "pcs constraint location web rule constraint-id=web-by-ping",
+    ),
+    ("stack.ping={hosts: [client], rule: relocate}", "pcs resource create ping ocf:pacemaker:ping host_list="),
+]
+
+
+@pytest.mark.parametrize(("setting", "command"), CHANGES)
+def test_a_setting_of_the_cib_becomes_a_command(own, setting, command):
+    assert any(line.startswith(command) for line in reconfiguration(pacemaker(own, setting)).proposal())
+
+
+@pytest.mark.integration
+@pytest.mark.parametrize("tool", ["pcs", "crm"])
+def test_the_real_tools_make_the_cib_that_is_expected(own, tool):
+    if (tools := find_tools()) is None:
+        pytest.skip("the guest image is not built")
+    plans = [reconfiguration(pacemaker(own, setting)) for setting, _ in CHANGES]
+    script = ["export CIB_file=$PWD/cib.xml", "cp cib.xml original.xml"]
+    for number, plan in enumerate(plans):
+        lines = (line.removeprefix("  # with crmsh: ") for line in plan.proposal() if f"{tool} " in line)
+        commands = [line.replace("pcs ", "pcs -f cib.xml ", 1) for line in lines]
+        script += ["cp original.xml cib.xml", *commands, f"cp cib.xml {number}.xml"]
+    outputs = tools.run("\n".join(script), {"cib.xml": CIB})
+    for number, plan in enumerate(plans):
+        found, wanted = CibSettings(outputs[f"{number}.xml"]).values, plan.expected["rs-01"]
+        assert {path: found.get(path.removeprefix("config.cib."), "") for path in wanted} == wanted, outputs["said"]
+        assert found["resources.www.operations.monitor.timeout"] == "30s"
+
+
+@pytest.mark.parametrize(
+    ("setting", "problem"),
+    [
+        ("config.cib.resources.nginx.meta.a=1", "where ID is one of f1, f2, web, www"),
+        ("config.patroni.ttl=20", "write config.corosync.NAME or config.cib.NAME"),
+        ("config.corosync.nowhere.a=1", "no section 'nowhere'"),
+        ('config.corosync.totem.token="1\\n}"', "not a single value"),
+        ("stack.quorum.sync_timeout=5s", "no quorum device"),
+    ],
+)
+def test_a_setting_that_the_software_lacks_is_refused(own, setting, problem):
+    with pytest.raises(TopologyError, match=problem):
+        pacemaker(own, setting)
+
+
+def test_a_value_stays_one_word_of_the_command(own):
+    (command,) = reconfiguration(pacemaker(own, "config.cib.properties.a=b; reboot")).commands
+    assert "pcs property set 'a=b; reboot';" in command.script
+
+
+def keepalived(own, *settings, text=VRRP):
+    files = {KEEPALIVED: f"include conf.d/*.conf\n{text}", "files/etc/keepalived/conf.d/a.conf": SCRIPT}
+    return own("haproxy-keepalived", files | {"files/etc/keepalived/old.conf": VRRP}, *settings)
+
+
+def test_keepalived_s_files_are_edited_where_the_setting_is(own):
+    topology = keepalived(own, "stack.advert_interval=1s", "stack.check_interval=2s")
+    assert changed_lines(topology) == ["-  advert_int 5", "+  advert_int 1", "-  interval 9", "+  interval 2"]
+
+
+def test_a_proposal_does_not_show_a_password(own):
+    proposal = "\n".join(reconfiguration(keepalived(own, "stack.advert_interval=1s")).proposal())
+    assert "auth_pass" in proposal and "hush1234" not in proposal
+
+
+def test_a_varied_file_is_saved_without_its_password(own):
+    topology = keepalived(own, f"lb1:/etc/keepalived/keepalived.conf={yaml.safe_dump(VRRP, default_style=chr(34))}")
+    assert "hush1234" not in str(masked(topology.model_dump(mode="json")))
+
+
+def test_a_fraction_of_a_second_needs_vrrp_version_3(own):
+    with pytest.raises(TopologyError, match="version 2, which counts whole seconds"):
+        keepalived(own, "stack.advert_interval=200ms")
+    topology = keepalived(own, "stack.advert_interval=200ms", text=f"global_defs {{\n vrrp_version 3\n}}\n{VRRP}")
+    assert changed_lines(topology)[1] == "+  advert_int 0.2"
+
+
+def test_a_file_for_one_node_does_not_repair_the_others(own):
+    text = yaml.safe_dump(VRRP.replace("advert_int 5", "advert_int 7"), default_style='"')
+    topology = keepalived(own, f"lb1:/etc/keepalived/keepalived.conf={text}")
+    assert topology.stack.advert_interval == 7
+    assert not any(reconfiguration(topology).files.values()) and not topology.variation.files_of("lb2")
+
+
+def test_drbd_s_options_go_into_their_sections(own):
+    name = yaml.safe_load((TOPOLOGY_DIR / "ledger-drbd.yaml").read_text())["storage"]["drbd"][0]["name"]
+    files = {"cib.xml": CIB, "files/etc/drbd.d/r.res": DRBD.format(name=name)}
+    settings = ("protocol=C", "timeout=1s", "fencing=resource-and-stonith")
+    topology = own("ledger-drbd", files, *(f"storage.drbd.0.{each}" for each in settings))
+    text = " ".join(reconfiguration(topology).files[topology.cluster_nodes[0]]["/etc/drbd.d/r.res"].split())
+    assert text.startswith(f"resource {name} {{ protocol C; net {{ timeout 10; }} on a {{ disk /dev/sdb; }}")
+    assert 'disk { fencing resource-and-stonith; } handlers { fence-peer "/usr/lib/drbd/crm-fence-peer.sh";' in text
+
+
+def test_patroni_gets_its_dynamic_settings_by_a_command_and_its_watchdog_in_the_file(own):
+    shipped = next(
+        path.stem for path in sorted(Path(TOPOLOGY_DIR).glob("*.yaml")) if "kind: patroni" in path.read_text()
+    )
+    settings = ("stack.ttl=40s", "stack.watchdog=required", "config.patroni.postgresql.parameters.a.b='on'")
+    topology = own(shipped, {"files/etc/patroni/config.yml": PATRONI}, *settings)
+    (command,) = reconfiguration(topology).commands
+    assert command.shown == ("""patronictl edit-config --set ttl=40 --pg 'a.b="on"'""",)
+    assert '{"ttl": 40, "postgresql": {"parameters": {"a.b": "on"}}}' in command.script
+    assert changed_lines(topology) == ["-  mode: off  # later", '+  mode: "required"  # later']
