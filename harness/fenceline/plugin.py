@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import functools
-import itertools
 import os
 import random
 import signal
@@ -38,10 +37,10 @@ from fenceline.scenario.feature_file import (
     group_by_cluster,
     holds_features,
     is_skipped_by_name,
-    steps_of,
     use_standard_texts,
 )
 from fenceline.scenario.gates import GateChecker, option_gates
+from fenceline.scenario.marker_check import marker_problem
 from fenceline.scenario.names import (
     CONTEXT_FIXTURE,
     FENCELINE,
@@ -51,7 +50,6 @@ from fenceline.scenario.names import (
     is_scenario,
     marker_option,
     marker_options,
-    parameter_markers,
     repetition_of,
     title_of,
     written_text,
@@ -62,9 +60,11 @@ from fenceline.scenario.options import (
     FEATURES_INI,
     add_options,
     add_short_options,
+    builds_here,
     option,
-    option_arguments,
     project_of,
+    remote_target,
+    runs_dir,
 )
 from fenceline.scenario.result_output import (
     FAILURE_TEXT,
@@ -72,7 +72,6 @@ from fenceline.scenario.result_output import (
     escape_terminal_output,
     history_file,
     is_quiet,
-    record_in_history,
     report_result,
     reraise_interrupt,
     show_failure_text,
@@ -101,7 +100,6 @@ _MARKERS = (
     "control: a known_bad scenario without its defect; every invariant must hold",
 )
 
-_MARKER_OPTIONS = "service", "changes", "repeat", "gates"
 _HAS_SCENARIOS = "fenceline_has_scenarios"  # the channel on which an xdist worker tells its controller so
 _SEED = "fenceline_seed"  # an xdist worker takes the seed that its controller prints
 _ALLURE_BRIDGE = "fenceline-allure"
@@ -157,7 +155,12 @@ def pytest_configure(config: pytest.Config) -> None:
     if option(config, "seed") is None:
         drawn = random.SystemRandom().randrange(2**32)
         config.option.fenceline_seed = getattr(config, "workerinput", {}).get(_SEED, drawn)
-    _check_attach_options(config)
+    if option(config, "driver") == ATTACH:
+        from fenceline.scenario.live_session import LiveSession
+
+        config.pluginmanager.register(LiveSession(config), "fenceline-live")
+    elif option(config, "live"):
+        raise pytest.UsageError(f"fenceline: --live needs --driver={ATTACH}")
     option_gates(config)  # report a malformed one now
     config.pluginmanager.register(Selection(config), "fenceline-selection")
     summary = SessionSummary()
@@ -166,9 +169,11 @@ def pytest_configure(config: pytest.Config) -> None:
         if not _is_remote_worker(config):
             config.pluginmanager.register(GateChecker(), "fenceline-gates")
             config.pluginmanager.register(summary, "fenceline-summary")
-    if _remote_target(config):
+    if remote_target(config):
+        from fenceline.chaos.workers.remote_session import configure_remote_runs
+
         _register_allure_bridge(config)
-        _configure_remote_runs(config, summary)
+        configure_remote_runs(config, summary)
 
 
 def _is_remote_worker(config: pytest.Config) -> bool:
@@ -195,12 +200,8 @@ def _register_allure_bridge(config: pytest.Config) -> None:
     if config.getoption("--alluredir", None) and not config.pluginmanager.has_plugin(_ALLURE_BRIDGE):
         from fenceline.report.allure_bridge import AllureBridge
 
-        history = None if _is_remote_worker(config) else lambda: history_file(config, _runs_dir(config))
+        history = None if _is_remote_worker(config) else lambda: history_file(config, runs_dir(config))
         config.pluginmanager.register(AllureBridge(config, is_scenario, history), _ALLURE_BRIDGE)
-
-
-def _is_attached(config: pytest.Config) -> bool:
-    return bool(option(config, "driver") == ATTACH)
 
 
 def _is_simulated(config: pytest.Config) -> bool:
@@ -208,71 +209,6 @@ def _is_simulated(config: pytest.Config) -> bool:
 
     driver = option(config, "driver")  # "auto" never chooses a simulation
     return driver in DRIVERS and DRIVERS.find(driver).uses_virtual_time
-
-
-def _check_attach_options(config: pytest.Config) -> None:
-    if not _is_attached(config) and option(config, "live"):
-        raise pytest.UsageError(f"fenceline: --live needs --driver={ATTACH}")
-    is_parallel = getattr(config.option, "numprocesses", None) or _remote_target(config)
-    if _is_attached(config) and (is_parallel or option(config, "keep-on-failure")):
-        raise pytest.UsageError(
-            f"fenceline: --driver={ATTACH} runs one scenario at a time from this host, and always undoes its faults: "
-            "leave out -n, --scheduler and --keep-on-failure"
-        )
-
-
-def _remote_target(config: pytest.Config) -> str | None:
-    """Return the scheduler address or the libvirt SSH URI if the scenarios run on other hosts, otherwise None."""
-    uri = option(config, "libvirt-uri")
-    return option(config, "scheduler") or (uri if "+ssh:" in (uri or "") else None)
-
-
-def _configure_remote_runs(config: pytest.Config, summary: SessionSummary) -> None:
-    """Register the plugin that runs the scenarios on other hosts."""
-    from fenceline.chaos.workers.fleet import Fleet
-    from fenceline.chaos.workers.identity import identity
-    from fenceline.chaos.workers.remote_scenarios import RemoteScenarios, run_scenario_job
-    from fenceline.chaos.workers.ssh import SshWorker
-    from fenceline.machines.drivers import AUTO
-
-    if getattr(config.option, "numprocesses", None) or option(config, "deb"):
-        raise pytest.UsageError(
-            "fenceline: scenarios that run on other hosts support neither -n (each worker sets its own number of "
-            "clusters) nor --fenceline-deb (the files are on this host)"
-        )
-    if option(config, "time-budget") is not None:
-        raise pytest.UsageError("fenceline: --time-budget does not apply on other hosts: lower --repeat instead")
-    target, allure, progress = _remote_target(config), config.getoption("--alluredir", None), TerminalWriter(config)
-    options = option_arguments(config, "seed", "boot-seed", "repeat", "rebuild", "release", "time-scale")
-    options += option_arguments(config, "no-snapshots")
-    options += [f"--fenceline-set={setting}" for setting in option(config, "set")]
-    options += [f"--fenceline-gate={gate}" for gate in option(config, "gate")]  # they decide the test ids
-    assert target is not None
-    connect: Callable[[], Fleet | SshWorker]
-    if option(config, "scheduler"):
-        connect = functools.partial(
-            Fleet, target, identity(), progress, run_scenario_job, option(config, "certificates")
-        )
-        options += option_arguments(config, "driver", "libvirt-uri")
-    else:
-        connect = functools.partial(SshWorker, target, identity(), progress)
-        options += (
-            ["--fenceline-driver=libvirt"] if option(config, "driver") == AUTO else option_arguments(config, "driver")
-        )
-
-    def record(folder: Path) -> None:
-        record_in_history(config, folder, progress)
-        summary.folders.append(folder)
-
-    config.pluginmanager.register(
-        RemoteScenarios(connect, options, _runs_dir(config), Path(allure) if allure else None, record),
-        "fenceline-elsewhere",
-    )
-
-
-def _runs_dir(config: pytest.Config) -> Path:
-    """Return the parent of the run folders."""
-    return Path(option(config, "runs-dir") or project_of(config).runs)
 
 
 def pytest_sessionstart(session: pytest.Session) -> None:
@@ -349,7 +285,7 @@ def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item
     scenarios = list(filter(is_scenario, items))
     if not scenarios:
         return
-    if problem := next(filter(None, map(_marker_problem, scenarios)), None):
+    if problem := next(filter(None, map(marker_problem, scenarios)), None):
         raise pytest.UsageError(f"fenceline: {problem}")
     if option(config, "set"):
         from fenceline.scenario.variation_check import variation_problem
@@ -377,36 +313,6 @@ def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item
                     )
 
 
-def _refills(earlier: Any, later: Any) -> bool:
-    """Return whether the changes ``later`` set a key in a mapping that ``earlier`` clear. No merged form says that."""
-    if not (isinstance(earlier, dict) and isinstance(later, dict)):
-        return False
-    return any((earlier.get(key) == {} and value) or _refills(earlier.get(key), value) for key, value in later.items())
-
-
-def _marker_problem(item: pytest.Item) -> str | None:
-    """Return what is wrong with the way in which a test in Python uses the marker and the fixture, or None."""
-    marker, has_fixture = item.get_closest_marker(FENCELINE), FENCELINE in getattr(item, "fixturenames", ())
-    where = f"{item.location[0]}:{(item.location[1] or 0) + 1}: {item.name}"
-    topologies = marker.args if marker else ()
-    if has_fixture and not (topologies and all(isinstance(name, str) for name in topologies)):
-        return f'{where} needs a topology: add @pytest.mark.{FENCELINE}("TOPOLOGY")'
-    is_multiplied = FENCELINE in getattr(getattr(item, "callspec", None), "params", ())
-    if sum(each.name == FENCELINE and bool(each.args) for each in item.own_markers) > 1 or (
-        is_multiplied and any(each.args for each in parameter_markers(item))
-    ):
-        return f"{where} has several markers with a topology: name all topologies in one"
-    if any(each.kwargs.keys() & {"repeat", "gates"} for each in parameter_markers(item)):
-        return f"{where}: a parameter cannot set `repeat` or `gates`: set them in the test's marker"
-    if any(_refills(*pair) for pair in itertools.combinations(marker_options(item, "changes"), 2)):
-        return f"{where}: one marker's `changes` clear a mapping, and another's add to it: put both into one marker"
-    if topologies and not has_fixture:
-        return f"{where} would not use its topology: give it the parameter `{FENCELINE}`"
-    if unknown := sorted({key for each in item.iter_markers(FENCELINE) for key in each.kwargs} - {*_MARKER_OPTIONS}):
-        return f"{where}: the marker has no option {unknown[0]!r}; there are {', '.join(_MARKER_OPTIONS)}"
-    return None
-
-
 @pytest.hookimpl(tryfirst=True)
 def pytest_runtestloop(session: pytest.Session) -> bool | None:
     """If scenarios were collected and need root, restart pytest as root of a user namespace. Use idle cores."""
@@ -416,7 +322,7 @@ def pytest_runtestloop(session: pytest.Session) -> bool | None:
     _check_host(config)
     _enter_user_namespace(config)
     _move_private_files(config)
-    if len(session.items) == 1 or _remote_target(config) or _is_attached(config):
+    if len(session.items) == 1 or not builds_here(config):
         return None
     from fenceline.scenario.parallel import run_in_parallel, workers_for
 
@@ -435,12 +341,12 @@ def _move_private_files(config: pytest.Config) -> None:
 
     make_all_publishable(project_of(config).runs.parent, TerminalWriter(config))
     if option(config, "runs-dir"):
-        make_all_publishable(_runs_dir(config), TerminalWriter(config))
+        make_all_publishable(runs_dir(config), TerminalWriter(config))
 
 
 def _check_host(config: pytest.Config) -> None:
     """End the session with one message if the scenarios need machines on this host, and it cannot run any."""
-    if _remote_target(config) or _is_attached(config):
+    if not builds_here(config):
         return
     try:
         require_supported_host()
@@ -453,8 +359,7 @@ def _enter_user_namespace(config: pytest.Config) -> None:
     from fenceline.machines.drivers import needs_network
 
     if (
-        _remote_target(config)
-        or _is_attached(config)
+        not builds_here(config)
         or rootless.is_root()
         or not needs_network(option(config, "driver"), option(config, "libvirt-uri"))
     ):
@@ -531,7 +436,7 @@ def _make_pool(config: pytest.Config) -> ClusterPool:
     from fenceline.core.progress import Progress
     from fenceline.scenario.pool import ClusterPool
 
-    if _is_attached(config):
+    if option(config, "driver") == ATTACH:
         from fenceline.scenario.live_pool import LivePool
 
         return LivePool(project_of(config), Progress(TerminalWriter(config)), option(config, "abort-probe"))
@@ -592,9 +497,9 @@ def fenceline_context(request: pytest.FixtureRequest, fenceline_pool: ClusterPoo
         repetition is not None,
         boot_seed_of(request.node) if _is_simulated(config) else None,
     )
-    with reporting_full_disk(_runs_dir(config)):
-        require_space(_runs_dir(config))
-        run = Run(Run.new_folder(_runs_dir(config), title), info, fenceline_pool.log)
+    with reporting_full_disk(runs_dir(config)):
+        require_space(runs_dir(config))
+        run = Run(Run.new_folder(runs_dir(config), title), info, fenceline_pool.log)
     request.addfinalizer(functools.partial(os.close, mark_in_use(run.folder)))
     context = ScenarioContext(
         run, fenceline_pool, project_of(config).topologies, option(config, "release"), option(config, "set")
@@ -649,9 +554,6 @@ def pytest_runtest_setup(item: pytest.Item) -> Generator[None]:
     __tracebackhide__ = True
     if is_scenario(item) and {title_of(item), written_title(item)} & {*option(item.config, "exclude")}:
         item.add_marker(pytest.mark.skip(reason="--fenceline-exclude"))
-    if is_scenario(item) and _is_attached(item.config) and not steps_of(item):
-        reason = "a real cluster runs only Gherkin scenarios, whose faults can be shown before the first is injected"
-        item.add_marker(pytest.mark.skip(reason=reason))
     try:
         return (yield)
     except BaseException as error:
@@ -709,7 +611,7 @@ def pytest_runtestloop_on_full_disk(session: pytest.Session) -> Generator[None, 
     except OSError as error:
         if not (is_caused_by_full_disk(error) and _has_scenarios(session)):
             raise
-        _stop_for_full_disk(session, Path(error.filename or _runs_dir(session.config)))
+        _stop_for_full_disk(session, Path(error.filename or runs_dir(session.config)))
         raise session.Failed(session.shouldfail) from error
 
 
@@ -771,8 +673,8 @@ def pytest_runtest_makereport(
     if context and has_failed and (masked := context.run.log.mask(report.longreprtext)) != report.longreprtext:
         report.longrepr = masked  # a traceback shows the values of arguments
     if report.failed and call.excinfo and is_scenario(item) and _hit_full_disk(item, call.excinfo.value):
-        report.longrepr = f"BROKEN: {DiskFullError(_runs_dir(item.config))}"
-        _stop_for_full_disk(item.session, _runs_dir(item.config))
+        report.longrepr = f"BROKEN: {DiskFullError(runs_dir(item.config))}"
+        _stop_for_full_disk(item.session, runs_dir(item.config))
     if (point := item.stash.get(_POINT, None)) is not None:
         suffix = f" at {point / 1e9:.9f} s"
         if hasattr(item.config, "workerinput"):
@@ -785,10 +687,10 @@ def pytest_runtest_makereport(
 
 @pytest.hookimpl(tryfirst=True)
 def pytest_report_teststatus(report: pytest.TestReport, config: pytest.Config) -> tuple[str, str, str] | None:
-    """Print no letter for a scenario that has a line of its own: with ``-q``, or skipped on an attached cluster."""
+    """Print no letter for a scenario that has a line of its own with ``-q``."""
     if is_quiet(config) and hasattr(report, RUN_FOLDER) and not hasattr(report, "wasxfail"):
         return report.outcome, "", report.outcome.upper()
-    return ("skipped", "", "SKIPPED") if report.skipped and _is_attached(config) else None
+    return None
 
 
 @pytest.hookimpl(wrapper=True)
@@ -872,9 +774,7 @@ class NotJudged(FencelineError):
 def pytest_bdd_before_scenario(request: pytest.FixtureRequest, scenario: GherkinScenario) -> None:
     # create the context now, so that the first step is shown and recorded like the others
     if is_scenario(request.node):
-        if _is_attached(request.config):
-            _prepare_attached_cluster(request, scenario)
-        else:
+        if builds_here(request.config):
             _check_fault_requirements(request.config, scenario)
         _show_file_name_again(request.config)
         request.getfixturevalue(CONTEXT_FIXTURE)
@@ -885,31 +785,6 @@ def _show_file_name_again(config: pytest.Config) -> None:
     reporter = config.pluginmanager.get_plugin("terminalreporter")
     if reporter is not None:  # a worker of pytest-xdist has none
         reporter.currentfspath = None
-
-
-def _prepare_attached_cluster(request: pytest.FixtureRequest, scenario: GherkinScenario) -> None:
-    """Make the attached cluster ready for ``scenario``, or skip that. End the session if the cluster is not ready."""
-    from fenceline.model.load import TopologyError
-    from fenceline.scenario.live_consent import require_consent
-    from fenceline.scenario.live_plan import note_skipped
-
-    config, write = request.config, TerminalWriter(request.config)
-    try:
-        pool = request.getfixturevalue("fenceline_pool")
-        plan = pool.plan(scenario.steps)
-        if plan.refusal:
-            write(f"not run: {scenario.name}: {plan.refusal}")
-            if option(config, "live"):
-                note_skipped(_runs_dir(config), scenario.name, plan.refusal)
-            pytest.skip(plan.refusal)
-        if not option(config, "live"):
-            write("\n    ".join((f"would run: {scenario.name}", *plan.lines)))
-            pytest.skip("a dry run: add --live to inject the faults")
-        require_consent(request.session, pool)
-        pool.prepare()
-    except (FencelineError, TopologyError) as error:
-        request.session.shouldfail = f"fenceline: {error}"
-        pytest.skip("the cluster is not ready")
 
 
 def _check_fault_requirements(config: pytest.Config, scenario: GherkinScenario) -> None:

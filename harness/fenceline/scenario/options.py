@@ -234,3 +234,19 @@ def has_own_settings(config: pytest.Config) -> bool:
 def is_in_feature_folder(path: Path, config: pytest.Config) -> bool:
     """Return whether ``path`` is in a folder of the ini option ``fenceline_features``."""
     return any(path.is_relative_to(folder) for folder in config.getini(FEATURES_INI))
+
+
+def runs_dir(config: pytest.Config) -> Path:
+    """Return the parent of the run folders."""
+    return Path(option(config, "runs-dir") or project_of(config).runs)
+
+
+def remote_target(config: pytest.Config) -> str | None:
+    """Return the scheduler address or the libvirt SSH URI if the scenarios run on other hosts, otherwise None."""
+    uri = option(config, "libvirt-uri")
+    return option(config, "scheduler") or (uri if "+ssh:" in (uri or "") else None)
+
+
+def builds_here(config: pytest.Config) -> bool:
+    """Return whether the session builds its clusters on this host."""
+    return option(config, "driver") != ATTACH and not remote_target(config)
