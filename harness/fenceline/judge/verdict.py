@@ -8,6 +8,7 @@ from collections.abc import Iterable, Iterator
 from dataclasses import asdict
 from pathlib import Path
 
+from fenceline.judge.alterations import ALTERATIONS, check_alterations
 from fenceline.judge.check_results import Tally
 from fenceline.judge.declarations import apply_declarations
 from fenceline.judge.evidence import check_evidence
@@ -42,7 +43,7 @@ def judge(events: Iterable[Event], topology: Topology) -> Judgement:
     2. BROKEN, then INVALID. The other results prove nothing in such a run: a late service, a failed step or an
     unexplained fencing may come from a stalled host or from a fault that had no effect.
     3. FAIL if a step failed, another invariant was violated, or an expected violation did not occur.
-    4. UNKNOWN if the evidence leaves any check undecided.
+    4. UNKNOWN if the evidence leaves any check undecided, or the run depends on one of the topology's alterations.
     5. PASS.
     """
     return judge_history(History(events, topology))
@@ -54,6 +55,8 @@ def judge_history(history: History) -> Judgement:
     raw_results = [_isolated(name, check, history) for name, check in checks.items()]
     results = [apply_declarations(result, history) for result in raw_results]
     results += [_isolated("steps", check_steps, history)]
+    if history.topology.alterations and not history.topology.attached:  # there they describe the virtual copy
+        results.append(_isolated(ALTERATIONS, check_alterations, history))
     # The result must be FAIL both before and after expectations are applied. An expected violation that did not occur
     # is also FAIL, but it is no safety violation.
     pairs = zip(raw_results, results, strict=False)

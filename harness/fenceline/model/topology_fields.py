@@ -12,6 +12,7 @@ from typing import TYPE_CHECKING, Annotated, Any, Literal, Union
 
 from pydantic import Field
 
+from fenceline.model.alteration import Alteration
 from fenceline.model.blank_guest import blank_guest
 from fenceline.model.declared_daemons import AgentResource
 from fenceline.model.fencing import Fencing
@@ -164,6 +165,11 @@ class TopologyFields(Strict):
         (),
         exclude_if=lambda entries: not entries,
         description="what differs from the real cluster, or is not observed; every verdict repeats it",
+    )
+    alterations: tuple[Alteration, ...] = Field(
+        (),
+        exclude_if=lambda entries: not entries,
+        description="the changes of your configuration that could hide a mistake; remove an entry to accept it",
     )
     limits: tuple[Limit, ...] = Field(
         (),
