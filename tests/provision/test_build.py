@@ -14,9 +14,10 @@ from fenceline.bring_up import on_demand
 from fenceline.bring_up.cached_disks import cached_result, seed_stock_boot
 from fenceline.chaos.schedule import ScheduleError, parse_schedule, topology_of
 from fenceline.cli import main
-from fenceline.core.errors import FencelineError, HostError
+from fenceline.core.errors import ClusterError, FencelineError, HostError
 from fenceline.core.places import cache_dir
 from fenceline.core.trust import ALLOW_EXECUTABLE
+from fenceline.guest.seed import SeedDisk
 from fenceline.host import rootless
 from fenceline.model.load import TopologyError, dump_topology, load_run_topology, load_topology, load_with_overrides
 from fenceline.model.provision_cache import RESULT, ProvisionResult, read_result
@@ -275,6 +276,32 @@ def test_an_error_in_fstab_stops_the_boot_as_on_a_stock_host(project, tmp_path, 
     script = [f'mount() {{ command mount -n --fstab {fstab} "$@"; }}', 'systemctl() { echo "$@"; }', *seed.late]
     done = subprocess.run(["unshare", "--mount", "sh", "-c", "\n".join(script)], capture_output=True, text=True)
     assert ("multi-user.target" in done.stdout) is boots and ("/etc/fstab" in done.stdout) is not boots
+
+
+def test_a_unit_that_is_not_enabled_starts_only_at_the_first_boot(project, tmp_path):
+    cache(project)
+    topology, seed = load(project), SeedDisk()
+    result = read_result(topology.provision).model_copy(update={"started_units": {"web1": ["nginx.service"]}})
+    seed_stock_boot(topology, "web1", seed, result)
+    (line,) = (line.replace("/var/lib/fenceline", str(tmp_path)) for line in seed.late if "nginx" in line)
+    script = f'sync() {{ :; }}; systemctl() {{ echo "$@"; }}; {line}'
+    boots = [subprocess.check_output(["sh", "-c", script], text=True) for _ in range(2)]
+    assert boots == ["start --no-block nginx.service\n", ""]
+
+
+@pytest.mark.parametrize(("path", "links"), [("/dev/sda", 0), ("/dev/sdb", None), ("/dev/sdb1", 1)])
+def test_no_link_hides_the_device_of_a_lun(project, path, links):
+    topology, seed = load(project), SeedDisk(units=["fenceline-agent.service"])
+    changes = {
+        "storage": load_topology("web-iscsi-sbd").storage,
+        "provision": topology.provision.model_copy(update={"devices": {path: "www"}}),
+    }
+    if links is None:
+        with pytest.raises(ClusterError, match="/dev/sdb is the kernel's name of sbd"):
+            seed_stock_boot(topology.model_copy(update=changes), "web1", seed, None)
+    else:
+        seed_stock_boot(topology.model_copy(update=changes), "web1", seed, None)
+        assert sum(line.endswith(path) for line in seed.setup) == links
 
 
 def test_a_missing_ansible_is_named_with_its_package(project, monkeypatch):

@@ -42,6 +42,8 @@ from fenceline.stacks import own_files
 from fenceline.storage.local_disks import make_local_disks, seed_local_disks
 
 _FENCE_AGENT = Path(fence.__file__)
+#: The image ends a stop that hangs sooner than systemd's default, which would shorten an outage.
+_DEFAULT_STOP_TIMEOUT = "sed -i /^DefaultTimeoutStopSec/d /etc/systemd/system.conf.d/fenceline.conf"
 
 
 @dataclass(frozen=True)
@@ -200,6 +202,8 @@ class MachinePlan:
             seed_stock_boot(topology, node, seed, self.result)
         elif node in topology.service_nodes:
             add_usual_boot(seed)
+        if topology.stack.runs_own_configuration and not is_cloud:
+            seed.first_boot.append(_DEFAULT_STOP_TIMEOUT)
         if settings.role == "cluster":
             self.stack.seed_member(node, seed)
         else:

@@ -9,6 +9,7 @@ import shutil
 import subprocess
 from dataclasses import replace
 from pathlib import Path
+from string import ascii_lowercase
 
 from fenceline.core.errors import ClusterError, HostError
 from fenceline.core.lock import mark_in_use
@@ -20,7 +21,7 @@ from fenceline.machines.image.cloud_image import copy_as_raw
 from fenceline.machines.image.guest_image import GuestImage
 from fenceline.model.addressing import harness_address
 from fenceline.model.provision_cache import RESULT, ProvisionResult, read_result
-from fenceline.model.storage import storage_kinds_in
+from fenceline.model.storage import scsi_storage_kind, storage_kinds_in
 from fenceline.model.topology import Topology
 
 _COPY_TIMEOUT_S = 600
@@ -35,6 +36,12 @@ _RESERVE_MEMORY = (
     "k=$(($(grep MemTotal /proc/meminfo | tr -dc 0-9) / 20)); "
     "echo $((k < 45056 ? k : 45056)) >/proc/sys/vm/min_free_kbytes"
 )
+#: The image lets the faults start and stop sbd by hand. A playbook that does so must fail, as it does on a server.
+_REFUSE_MANUAL_SBD = (
+    "D=/run/systemd/system/sbd.service.d; mkdir -p $D; "
+    "printf '[Unit]\\nRefuseManualStart=yes\\nRefuseManualStop=yes\\n' >$D/stock.conf"
+)
+_STARTED_FLAG = "/var/lib/fenceline/units-started"
 
 
 def root_disk(folder: Path, node: str) -> Path:
@@ -141,13 +148,28 @@ def provided_devices(topology: Topology) -> dict[str, str]:
     return {disk.name: kind.provided_device(topology, disk.name) for kind in kinds for disk in kind.disks(topology)}
 
 
+def _is_own_name_of_lun(topology: Topology, path: str, disk: str) -> bool:
+    """Return whether the kernel gives the name ``path`` to ``disk``. A link there would hide the device.
+
+    Raises:
+        ClusterError: If it gives that name to another LUN.
+    """
+    kind = scsi_storage_kind()
+    names = {f"/dev/sd{letter}": lun.name for letter, lun in zip(ascii_lowercase, kind.disks(topology), strict=False)}
+    if names.get(path, disk) != disk:
+        raise ClusterError(
+            f"provision.devices: {path} is the kernel's name of {names[path]}, and cannot stand for {disk}: the "
+            f"entries of {kind.disks_path} are /dev/sda, /dev/sdb and so on, so change their order"
+        )
+    return path in names
+
+
 def seed_stock_boot(topology: Topology, node: str, seed: SeedDisk, result: ProvisionResult | None) -> None:
     """Make ``node`` boot like a stock host, with its enabled units. Call it when the storage is in ``seed``."""
     assert topology.provision is not None
     units = result.started_units.get(node, ()) if result else ()
     if topology.has_cloud_image(node):
         seed.late.append("until systemctl -q is-active multi-user.target; do sleep 1; done")
-        seed.late += [shlex.join(["systemctl", "start", *units])] if units else []
     else:
         # Debian's kernel for servers has IPv6 built in. The gateway forwards nothing.
         seed.setup += ["modprobe ipv6", f"ip route add default via {harness_address(topology, uplink(topology, node))}"]
@@ -155,9 +177,16 @@ def seed_stock_boot(topology: Topology, node: str, seed: SeedDisk, result: Provi
         seed.setup.append("modprobe softdog; for w in /dev/watchdog[0-9]*; do ln -sfn $w /dev/watchdog; done")
         seed.setup += [_HUGE_PAGES_ARE_OFF, _RESERVE_MEMORY]
         seed.late.append(await_uptime_command(SERVER_UPTIME_S))
-        add_usual_boot(seed, units)
+        add_usual_boot(seed)
+        if result is None:
+            seed.setup.append(_REFUSE_MANUAL_SBD)
+    if units:  # only once: a unit that is not enabled stays down after a reboot, as it would on a server
+        start = shlex.join(["systemctl", "start", "--no-block", *units])
+        seed.late.append(f"[ -e {_STARTED_FLAG} ] || {{ : >{_STARTED_FLAG}; sync; {start}; }}")
     if node in topology.cluster_nodes:
         for path, disk in topology.provision.devices.items():
+            if _is_own_name_of_lun(topology, path, disk):
+                continue
             seed.setup.append(f"mkdir -p {Path(path).parent}; ln -sfn {provided_devices(topology)[disk]} {path}")
     seed.keeps_existing_files = result is not None
     if result is None:  # nothing is observed yet

@@ -111,8 +111,8 @@ def add_agent(topology: Topology, node: str, seed: SeedDisk, extra_settings: Map
     seed.setup.append(f"wc -c /dev/null {shlex.join(_log_files(topology, node))} >{_LOG_SIZES_FILE} 2>/dev/null || :")
 
 
-def add_usual_boot(seed: SeedDisk, units: Sequence[str] = ()) -> None:
-    """Apply what /etc says about a boot: files, modules, kernel settings, fstab, and units. Start ``units`` too."""
+def add_usual_boot(seed: SeedDisk) -> None:
+    """Apply what /etc says about a boot: files, modules, kernel settings, fstab, and units."""
     seed.late += [
         "for f in /etc/tmpfiles.d/*.conf; do [ ! -e $f ] || systemd-tmpfiles --create --boot $f; done",
         "modprobe -qa $(grep -hs '^[a-z]' /etc/modules /etc/modules-load.d/*.conf) 2>/dev/null",
@@ -123,7 +123,7 @@ def add_usual_boot(seed: SeedDisk, units: Sequence[str] = ()) -> None:
         "{ echo 'an entry of /etc/fstab has failed, which stops the boot; correct it or add nofail'; exit 1; }",
         "mount -a; ! grep -qsw swap /etc/fstab || swapon -a",
         # There is no generator for /etc/rc.local either. Its unit does nothing without that file.
-        shlex.join(["systemctl", "start", "--no-block", "multi-user.target", "rc-local.service", *units]),
+        "systemctl start --no-block multi-user.target rc-local.service",
     ]
 
 

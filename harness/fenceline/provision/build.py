@@ -317,8 +317,8 @@ def _finish(cluster: ProvisionedCluster, node: str, draft: Path) -> list[str]:
 def _started_text(started: dict[str, list[str]]) -> list[str]:
     units = dict.fromkeys(unit for names in started.values() for unit in names)
     return [
-        f"the start of {unit} at boot: it is not enabled on "
-        f"{', '.join(node for node, names in started.items() if unit in names)}, so Fenceline starts it"
+        f"the first start of {unit}: it is not enabled on "
+        f"{', '.join(node for node, names in started.items() if unit in names)}, so Fenceline starts it once"
         for unit in units
     ]
 
