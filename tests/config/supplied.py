@@ -80,6 +80,7 @@ CLUSTERS = {
     "haproxy": _DIRECTORS
     | {
         "check.sh": "#!/bin/sh\npgrep -x haproxy >/dev/null\n",
+        "sysctl.conf": "net.ipv4.ip_nonlocal_bind = 1\n",
         "haproxy.cfg": (
             "defaults\n  mode http\n  timeout connect 2s\n  timeout client 10s\n  timeout server 10s\n"
             "frontend front\n  bind 192.168.50.200:80\n  default_backend pool\n"

@@ -367,12 +367,12 @@ def storage_lost(topology: Topology, services: frozenset[str]) -> Impact:
 def sbd_disks_lost(topology: Topology, luns: Collection[str]) -> Impact:
     """Return the impact on SBD of all nodes losing ``luns``.
 
-    If more than half of its disks are lost, SBD cannot fence by poison pill, and nodes may reset themselves.
+    Without a majority of its disks, SBD cannot fence by poison pill, and nodes may reset themselves.
     """
     if SBD not in topology.fencing.devices or not (sbd := topology.fencing.required_sbd).luns:
         return Impact()
     gone = frozenset(luns) & frozenset(sbd.luns)
-    if 2 * len(gone) <= len(sbd.luns):
+    if 2 * len(gone) < len(sbd.luns):
         return Impact(lost_sbd_disks=gone)
     is_required, nodes = topology.fencing.is_in_every_level(SBD), frozenset(topology.service_nodes)
     return Impact(unfenceable=nodes if is_required else frozenset(), victims=nodes, lost_sbd_disks=gone)

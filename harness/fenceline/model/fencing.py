@@ -28,7 +28,10 @@ class Sbd(Strict):
         ),
     )
     watchdog_timeout: Duration = Field(
-        5.0, ge=1, le=60, description="time after which the watchdog resets an unhealthy node; whole seconds"
+        5.0, ge=1, description="time after which the watchdog resets an unhealthy node; whole seconds"
+    )
+    has_watchdog: bool = Field(
+        True, exclude_if=lambda is_used: is_used, description="false: SBD_WATCHDOG_DEV=/dev/null, which is unsafe"
     )
     msgwait: Duration | None = Field(
         None, description="time after which a poison pill counts as delivered; default: 2 x watchdog_timeout"
@@ -36,7 +39,6 @@ class Sbd(Strict):
 
     delay_start: Duration = Field(
         0.0,
-        le=60,
         description=(
             "SBD_DELAY_START: time that a node waits at boot; a node that boots faster than msgwait needs it, or it "
             "learns of its own fencing and stops; whole seconds"

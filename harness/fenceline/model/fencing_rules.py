@@ -168,7 +168,8 @@ def _sbd_problems(topology: TopologyFields) -> list[str]:
                 f"fencing.sbd.luns: the {storage_kind.disk_noun} {name!r} has a file system: give it `filesystem: null`"
             )
     problems += duplicate_problems("fencing.sbd.luns", list(sbd.luns))
-    if len(sbd.luns) not in (0, 1, 3):
+    is_supplied_pair = len(sbd.luns) == 2 and topology.stack.runs_own_configuration
+    if len(sbd.luns) not in (0, 1, 3) and not is_supplied_pair:
         problems.append(f"fencing.sbd.luns: use one, three or none: {len(sbd.luns)} have no majority when one is lost")
     if not sbd.luns:
         problems += _watchdog_only_problems(topology)

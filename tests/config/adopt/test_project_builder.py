@@ -548,9 +548,9 @@ def changed_project(cluster, changes):
     return make_project(classify_sources([Source(*item) for item in with_changes(cluster, changes).items()]))
 
 
-def test_two_sbd_disks_become_one():
+def test_two_sbd_disks_stay_two():
     project = changed_project("sbd", {"sbd": [("by-id/a", "by-id/a;/dev/disk/by-id/b")]})
-    assert project.topology.fencing.sbd.luns == ("sbd-1",)
+    assert project.topology.fencing.sbd.luns == ("sbd-1", "sbd-2")
     assert [diagnostic.rule for diagnostic in project.diagnostics] == ["sbd-disks"]
 
 

@@ -398,7 +398,7 @@ def test_the_time_that_commits_wait_for_a_lost_replica_is_the_users():
     assert re.findall("wal_sender_timeout.*", installed) == ["wal_sender_timeout = 20s"]
 
 
-@pytest.mark.parametrize(("value", "delay_s"), [("no", 0), ("yes", 10), ("25", 25), ("216", 60)])
+@pytest.mark.parametrize(("value", "delay_s"), [("no", 0), ("yes", 10), ("25", 25), ("216", 216)])
 def test_sbd_delay_start_is_kept(value, delay_s):
     files = VARIANTS["stonith-watchdog-timeout"] | {"sbd": f"SBD_WATCHDOG_TIMEOUT=5\nSBD_DELAY_START={value}\n"}
     assert adopt(files).topology.fencing.sbd.delay_start == delay_s

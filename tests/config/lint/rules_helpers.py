@@ -243,6 +243,7 @@ DEFECTS = [
     ("drbd-protocol", "drbd", {"r0.res": [("protocol C", "protocol A")]}, "protocol"),
     ("drbd-two-primaries", "drbd", {"r0.res": [("protocol C;", "protocol C; allow-two-primaries yes;")]}, "allow"),
     ("sbd-msgwait", "sbd", {"dump.txt": [("(msgwait)  : 20", "(msgwait)  : 15")]}, "watchdog"),
+    ("sbd-start-timeout", "sbd", {"sbd": [("SBD_STARTMODE=always", "SBD_DELAY_START=90")]}, "SBD_DELAY_START"),
     ("sbd-disks", "sbd", {"sbd": [("by-id/a", "by-id/a;/dev/disk/by-id/b")]}, "SBD_DEVICE"),
     ("sbd-disks", "sbd", {"sbd": [('SBD_DEVICE="/dev/disk/by-id/a"\n', "")]}, "SBD_STARTMODE"),
     ("database-not-durable", "database", {"postgresql.conf": [("fsync = on", "fsync = off")]}, "fsync"),

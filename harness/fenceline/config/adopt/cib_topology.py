@@ -138,9 +138,9 @@ class CibTopology:
         self.budget = failover_budget(config, explicit_budget, self._durations())
         for service in services.values():
             service["failover_budget"] = format_duration(self.budget.total)
-        # A first start may also wait for each timeout of a failover.
-        self.raw["form_deadline"] = format_duration(120 + 2 * self.budget.total)
         self.fencing = Fencing(config, self._fencing(), dispositions, self.volumes.disks())
+        # A start may also wait for each timeout of a failover, and for SBD.
+        self.raw["form_deadline"] = format_duration(120 + 2 * (self.budget.total + self.fencing.start_delay_s))
         self.volumes.links |= self.fencing.links
         if self.fencing.luns:
             self.volumes.luns().extend(self.fencing.luns)
@@ -162,7 +162,7 @@ class CibTopology:
         topology = validate_topology(self.raw, self.cib.source.name)
         members = self.layout.members.machines if self.volumes.drbd.raw else ()
         addresses = {machine: str(address(topology, machine, "storage")) for machine in members}
-        self.volumes.drbd.install(installation, addresses, self.fencing.raw["method"] != "none")
+        self.volumes.drbd.install(installation, addresses)
         self.volumes.install(installation)
         for resource in self.cib.resources:
             if (recipe := self.real.get(resource.id)) is not None:
@@ -349,7 +349,7 @@ class CibTopology:
                 if (reader := names.get(unit)) and reader != primary:
                     self._avoids.setdefault(reader, []).append(primary)
         groups = self.volumes.groups.values()
-        self.real |= {resource.id: lvm.recipe(group, groups) for group in groups for resource in group.resources}
+        self.real |= {each.id: lvm.recipe(group, groups, self.config) for group in groups for each in group.resources}
 
     def _stickiness(self, units: Collection[str]) -> int:
         """Return the total stickiness of ``units``. Pacemaker adds up that of all their primitives."""

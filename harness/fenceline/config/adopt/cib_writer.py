@@ -15,6 +15,7 @@ from fenceline.config.adopt.cib_serializer import serialize_cib
 from fenceline.config.adopt.cib_topology import PING_AGENTS, CibTopology
 from fenceline.config.adopt.installation import Installation
 from fenceline.config.adopt.project_paths import is_executed_on_host
+from fenceline.config.adopt.sbd import DISK_PARAMETERS
 from fenceline.config.adopt.software.recipe import Recipe
 from fenceline.config.adopt.stubs import (
     Stub,
@@ -57,6 +58,8 @@ class CibWriter:
         self._topology, self._installation = topology, installation
         self._fence_stubs: dict[str, dict[str, str]] = {}
         self._fence_waits: dict[str, float] = {}
+        #: The machine of each BMC, by its address and port in the input.
+        self._bmc_owners: dict[tuple[str, str], str] = {}
         root = deep_copy(self._cib.as_written)
         self._add_intervals(root)
         self._adapt_devices(root)
@@ -65,7 +68,6 @@ class CibWriter:
         self._adapt_filesystems(root)
         self._adapt_software(root)
         self._limit_clones(root)
-        self._hasten_first_election(root)
         self._set_node_ids(root)
         self._rename_nodes(root)
         self._set_device_passwords(root)
@@ -100,6 +102,9 @@ class CibWriter:
                     "left out",
                     f"{resource.id}: guest nodes are not supported: the members run its resources",
                 )
+            if resource.is_remote or "remote-node" in resource.meta:
+                change = f"the node of {resource.id} is left out, and the members run its resources"
+                self._dispositions.record_alteration(resource.location, change, "always")
         for block in root.all("nodes"):
             block.children = [node for node in block.children if node.get("type") != "remote"]
 
@@ -146,6 +151,9 @@ class CibWriter:
                             else "the built-in parser does not support its rule"
                         ),
                     )
+                    if not missing:
+                        change = "the rule could not be read, and is left out. Give a CIB"
+                        self._dispositions.record_alteration(self._cib.at(element), change, "always")
                 else:
                     prune(element)
 
@@ -167,7 +175,7 @@ class CibWriter:
         for device in self._cib.devices:
             element = _find_primitive(root, device.id)
             if is_sbd(device):
-                self._use_sbd_luns(element)
+                self._use_sbd_luns(element, device)
                 self._dispositions.record(
                     device.location, "stood in", f"{device.id}: SBD, with iSCSI LUNs as its disks"
                 )
@@ -198,12 +206,12 @@ class CibWriter:
                     [(host, machine) for host, machine in zip(targets, machines, strict=True) if machine],
                 )
 
-    def _use_sbd_luns(self, element: Element) -> None:
+    def _use_sbd_luns(self, element: Element, device: Primitive) -> None:
         """Name the LUNs themselves, since fence_sbd follows only one symbolic link."""
-        disks = [f"/dev/fenceline/{lun['name']}" for lun in self._cib_topology.fencing.luns]
+        disks = self._cib_topology.fencing.sbd_disks
         for pair in _parameter_pairs(element):
-            if (separator := {"devices": ",", "sbd_device": ";"}.get(pair.get("name"))) is not None:
-                pair.attributes["value"] = separator.join(disks)
+            if (name := pair.get("name")) in DISK_PARAMETERS:
+                pair.attributes["value"] = disks.with_luns(pair.get("value"), device.location_of(name))
 
     def _keep_non_isolating(self, element: Element, device: Primitive) -> None:
         """Keep an agent that switches nothing: fence_kdump times out, and the ping heuristic succeeds."""
@@ -242,7 +250,13 @@ class CibWriter:
 
     def _use_virtual_bmc(self, element: Element, device: Primitive, machine: str) -> None:
         keeps_address = machine in self._cib_topology.layout.bmcs
-        use_virtual_bmc_login(element, device.type.startswith("external/"))
+        machine = self._bmc_owner(device, machine)
+        if (device.value("privlvl") or device.value("priv")).lower() in ("user", "callback"):
+            change = f"{device.id} may not switch the power at its privilege level, which the virtual BMC ignores"
+            self._dispositions.record_alteration(device.location, change, "fencing")
+        if added := use_virtual_bmc_login(element, device.type.startswith("external/")):
+            change = f"{device.id} has no {' or '.join(added)}, and gets the right one. Set it, to any value"
+            self._dispositions.record_alteration(device.location, change, "fencing")
         for pair in _parameter_pairs(element):
             name = pair.get("name")
             if name == "hostname" and device.type.startswith("external/"):
@@ -258,6 +272,15 @@ class CibWriter:
             replaced = "login" if keeps_address else "address and login"
             why = f"{device.id}: {device.type} uses the virtual BMC of {machine}, with its {replaced}"
             self._dispositions.record(device.location_of(name), "stood in", why)
+
+    def _bmc_owner(self, device: Primitive, target: str) -> str:
+        """Return the machine that ``device`` switches. Two devices with one address reach one BMC, by mistake."""
+        names = ("ipaddr",) if device.type.startswith("external/") else ADDRESS_PARAMETERS
+        address = next(filter(None, map(device.value, names)), "")
+        is_bridged = bool(device.value("target"))  # a chassis forwards the request to one of its blades
+        if not address or is_bridged:
+            return target
+        return self._bmc_owners.setdefault((address, device.value("ipport")), target)
 
     def _use_virtual_pdu(self, element: Element, device: Primitive) -> None:
         """Point a PDU device at the same outlets of a virtual PDU, which supports only one agent."""
@@ -369,18 +392,6 @@ class CibWriter:
         _set_agent(_find_primitive(root, resource.id), agent)
         self._dispositions.record(resource.location, "kept", f"{resource.id}: {agent} runs the real software")
         self._set_parameters(root, resource, recipe.parameters, "because it describes the real site's installation")
-
-    def _hasten_first_election(self, root: Element) -> None:
-        """Shorten dc-deadtime for diskless SBD. In the guests, sbd feeds no watchdog until the first DC is elected."""
-        sbd = self._topology.fencing.sbd
-        if sbd is not None and not sbd.luns:
-            section = next(root.all("crm_config"))  # it has have-watchdog or stonith-watchdog-timeout
-            add_pairs(section, "cluster_property_set", [("dc-deadtime", "1s")], section.line)
-            self._dispositions.record(
-                self._cib.at(section),
-                "stood in",
-                "dc-deadtime is 1 s, so that nodes which start together elect a DC in time",
-            )
 
     def _limit_clones(self, root: Element) -> None:
         """Give a clone one instance for each node that may run it. The others would be reported as stopped."""

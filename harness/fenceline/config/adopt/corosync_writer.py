@@ -43,7 +43,8 @@ def corosync_text(corosync: BlockFile, layout: Layout, topology: Topology, dispo
         lines += ["totem {", "    version: 2", f"    cluster_name: {topology.name}", "}"]
     if not any(True for _ in corosync.root.all("nodelist")):
         lines += _nodelist_lines(corosync, layout, topology, dispositions)
-    if not corosync.last("quorum", "provider"):
+    # Corosync 1 has no nodelist, and needs no provider. In a later version its lack is a mistake.
+    if not corosync.last("quorum", "provider") and _is_for_corosync_1(corosync):
         dispositions.record(
             corosync.source.at(1),
             "stood in",
@@ -51,6 +52,11 @@ def corosync_text(corosync: BlockFile, layout: Layout, topology: Topology, dispo
         )
         lines += ["quorum {", "    provider: corosync_votequorum", "}"]
     return "\n".join([*lines, *_LOGGING]) + "\n"
+
+
+def _is_for_corosync_1(corosync: BlockFile) -> bool:
+    names = {block.name.rstrip(":") for block in corosync.root.body or ()}
+    return "nodelist" not in names or not names.isdisjoint({"service", "amf", "aisexec", "compatibility"})
 
 
 def _nodelist_lines(

@@ -10,7 +10,9 @@ from typing import Literal
 from fenceline.config.formats.cib.view import Primitive
 from fenceline.config.formats.source import Location
 from fenceline.config.source.input_files import SERVICE_FILE, InputFile
+from fenceline.core.masking import mask
 from fenceline.core.terminal import one_line
+from fenceline.model.alteration import Alteration, Circumstance
 
 DispositionKind = Literal["kept", "stood in", "translated", "ignored", "left out"]
 
@@ -22,10 +24,12 @@ class Dispositions:
     Attributes:
         by_line: {(file name, line number): [(kind, explanation)]}.
         by_file: {file name: (kind, explanation)}. It applies to all lines that have no entry of their own.
+        alterations: The changes that could hide a mistake, for the topology.
     """
 
     by_line: dict[tuple[str, int], list[tuple[DispositionKind, str]]] = field(default_factory=dict)
     by_file: dict[str, tuple[DispositionKind, str]] = field(default_factory=dict)
+    alterations: list[Alteration] = field(default_factory=list)
 
     def record(self, location: str, kind: DispositionKind, text: str) -> None:
         """Record the disposition of ``location``, which is a ``Location`` or a file name."""
@@ -34,6 +38,14 @@ class Dispositions:
             self.by_file.setdefault(place.file, (kind, text))
         elif (kind, text) not in (entries := self.by_line.setdefault((place.file, place.line), [])):
             entries.append((kind, text))
+
+    def record_alteration(
+        self, location: str, change: str, *matters: Circumstance, faults: tuple[str, ...] = ()
+    ) -> None:
+        """Record a change that could hide a mistake. ``change`` is published, so it quotes only names."""
+        alteration = Alteration(change=one_line(mask(f"{location}: {change}")), matters=matters, faults=faults)
+        if alteration not in self.alterations:
+            self.alterations.append(alteration)
 
     def record_ignored(self, resource: Primitive, used: Collection[str]) -> None:
         """Record that the stub of ``resource`` ignores all parameters except those that are ``used``."""

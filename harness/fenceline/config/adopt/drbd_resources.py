@@ -8,6 +8,7 @@ from collections.abc import Iterator, Mapping
 from typing import Any, get_args
 
 from fenceline.config.adopt.dispositions import Dispositions
+from fenceline.config.adopt.drbd_translation import record_omissions, resource_text
 from fenceline.config.adopt.installation import Installation
 from fenceline.config.adopt.supplied import Edit, Supplied, disabled, renamed
 from fenceline.config.convert.members import Members
@@ -55,6 +56,8 @@ class DrbdResources:
         self._config, self._members, self._dispositions = config, members, dispositions
         self.raw: list[dict[str, Any]] = []
         self._devices: dict[str, str] = {}
+        #: The name in the input of each resource in ``raw`` that the input defines.
+        self._origins: dict[str, str] = {}
         defined = {resource.block.value: resource for resource in drbd_resources(config)}
         is_pair = len(config.members) == 2
         self._defined = [resource for resource in defined.values() if is_pair and not resource.is_stacked]
@@ -74,6 +77,7 @@ class DrbdResources:
                     f"{primitive.id}: only two-node DRBD is supported: replaced by a stub that is promoted and "
                     "demoted in the same way" + ("" if is_pair else "; the disk is a LUN"),
                 )
+                self._record_replacement(primitive.location)
                 continue
             self.names[primitive.id] = self._devices.get(f"/dev/drbd/by-res/{name}/0") or identifier(name, "resource")
             if (mirror := self._named(self.names[primitive.id])) is None:
@@ -83,6 +87,9 @@ class DrbdResources:
                     mirror["dual_primary"] = True
                 why = f"the input does not define the DRBD resource {name}: DRBD's defaults and protocol C are used"
                 dispositions.record(primitive.location, "stood in", why)
+                if defined:
+                    change = f"the input's DRBD files lack the resource {name}, so one is generated. Add its file"
+                    dispositions.record_alteration(primitive.location, change, "always")
                 self._runs_files = False
             # A run waits this long for the promotion score of a replica that has caught up.
             if monitor_s := max((op.interval for op in primitive.ops("monitor")), default=0):
@@ -94,6 +101,10 @@ class DrbdResources:
             for machine, (address, _) in self._endpoints(resource).items()
             if self._runs_files
         }
+
+    def _record_replacement(self, location: str) -> None:
+        change = "DRBD does not run, because the guests have DRBD 8.4 on two nodes. Test it with attach"
+        self._dispositions.record_alteration(location, change, "member-loss", "storage-loss")
 
     def _is_supported(self, resource: DrbdResource) -> bool:
         blocks = [resource.block, *(block for _, block in resource.common)]
@@ -135,6 +146,7 @@ class DrbdResources:
                 )
             if self._named(name) is None:
                 self.raw.append(mirror)
+                self._origins[name] = block.value
 
     @property
     def _minors(self) -> list[int]:
@@ -143,17 +155,10 @@ class DrbdResources:
     def _free_minor(self) -> int:
         return min(set(range(len(self.raw) + 1)) - set(self._minors))
 
-    def install(self, installation: Installation, addresses: Mapping[str, str], has_fencing: bool) -> None:
-        """Add the input's files, if the guests can run them. ``addresses`` has each machine's storage address."""
+    def install(self, installation: Installation, addresses: Mapping[str, str]) -> None:
+        """Add the input's files, translated if necessary. ``addresses`` has each machine's storage address."""
         if not self._runs_files:
-            for file in self._config.drbd:
-                instead = "a generated file runs" if self.raw else "a shared disk is used"
-                why = f"the guests have DRBD 8.4 with one volume on two nodes, so {instead} instead"
-                self._dispositions.record(file.source.name, "translated", why)
-            for mirror in self.raw:
-                mirror.pop("port", None)
-                if mirror.get("fencing") == "resource-and-stonith" and not has_fencing:
-                    mirror["fencing"] = "resource-only"
+            self._install_translation(installation, addresses)
             return
         paths = []
         for file in self._config.drbd:
@@ -172,6 +177,34 @@ class DrbdResources:
         installation.add(
             "/etc/drbd.conf", head + "".join(f'include "{path}";\n' for path in sorted(ranks, key=ranks.__getitem__))
         )
+
+    def _install_translation(self, installation: Installation, addresses: Mapping[str, str]) -> None:
+        for file in self._config.drbd:
+            if self.raw:
+                why = "its options run in the syntax of DRBD 8.4, with one volume on two nodes"
+                self._dispositions.record(file.source.name, "translated", why)
+            else:
+                self._dispositions.record(file.source.name, "left out", "a shared disk is used instead")
+        if self._config.drbd and not self.raw and not self.unsupported:
+            self._record_replacement(self._config.drbd[0].source.name)
+        for position, mirror in enumerate(self.raw):
+            mirror.pop("port", None)
+            sockets = {machine: f"{address}:{FIRST_PORT + position}" for machine, address in addresses.items()}
+            for resource in drbd_resources(self._config):
+                if resource.block.value == self._origins.get(mirror["name"]):
+                    record_omissions(resource, list(self._config.members), self._dispositions)
+                    self._add_translated(
+                        installation, resource, mirror["name"], resource_text(resource, mirror, sockets)
+                    )
+
+    def _add_translated(self, installation: Installation, resource: DrbdResource, name: str, text: str) -> None:
+        """Add ``text`` in the place of the generated file: for the node of ``resource``, and for those without one."""
+        for edit in _EDITS:
+            text = re.sub(edit.pattern, edit.replacement, text)
+        node = next(file.node for file in self._config.files if file.source is resource.file.source)
+        for machine in ("", self._members.machine(node or "") or ""):
+            installation.add(f"/etc/drbd.d/{name}.res", text, 0o600, machine)
+        installation.mention([text])
 
     def _edits(self, resource: DrbdResource, addresses: Mapping[str, str]) -> Iterator[Edit]:
         block = resource.block
@@ -199,8 +232,8 @@ class DrbdResources:
         return f"/dev/drbd{mirror['minor']}"
 
     def is_undefined(self, device: str) -> bool:
-        """Return whether the input's files run, and none of them defines ``device``."""
-        return self._runs_files and device not in self._devices
+        """Return whether the input's files define all resources, but not ``device``."""
+        return len(self._origins) == len(self.raw) and not self.unsupported and device not in self._devices
 
     def resource_under(self, user: Primitive, device: str) -> dict[str, Any] | None:
         """Return the DRBD resource of ``device``: by its name, by a colocation of its ``user``, or the only one."""

@@ -2,10 +2,10 @@
 
 from __future__ import annotations
 
-import re
 from typing import Any
 
 from fenceline.config.adopt.dispositions import Dispositions
+from fenceline.config.adopt.sbd import SbdDisks
 from fenceline.config.formats.cib.fencing import is_sbd
 from fenceline.config.formats.cib.view import Cib
 from fenceline.config.source.fence_devices import (
@@ -15,6 +15,7 @@ from fenceline.config.source.fence_devices import (
     msgwait_s,
     priority_delay_s,
     random_delay_s,
+    sbd_has_watchdog,
     sbd_start_delay_s,
     sbd_watchdog_timeout_s,
     watchdog_fencing_s,
@@ -22,8 +23,6 @@ from fenceline.config.source.fence_devices import (
 from fenceline.config.source.source_config import SourceConfig
 from fenceline.core.errors import FencelineError
 from fenceline.model.units import format_duration
-
-_MAX_START_DELAY_S = 60  # the limit of fencing.sbd.delay_start
 
 
 def uses_sbd(cib: Cib) -> bool:
@@ -41,7 +40,9 @@ class Fencing:
     Attributes:
         raw: The section, as YAML will have it.
         reserved_disks: The disks on which a lost node's SCSI reservation is revoked. Empty with any other method.
+        sbd_disks: The disks that the input names for SBD.
         luns: The LUNs to create for SBD.
+        start_delay_s: How long SBD waits at each start.
         links: {SBD device in the user's configuration: the device that replaces it in the test cluster}.
     """
 
@@ -49,9 +50,10 @@ class Fencing:
         self, config: SourceConfig, converted: dict[str, Any], dispositions: Dispositions, disks: list[str]
     ) -> None:
         self._config, self._cib = config, config.require_cib
-        self._dispositions = dispositions
+        self.sbd_disks = SbdDisks(config, dispositions)
         self.luns: list[dict[str, Any]] = []
         self.links: dict[str, str] = {}
+        self.start_delay_s = 0
         isolating_agents = {device.type for device in self._cib.devices} - set(NON_ISOLATING_AGENTS)
         self.reserved_disks = disks if isolating_agents and isolating_agents <= set(RESERVATION_AGENTS) else []
         self.raw = self._complete(converted)
@@ -75,48 +77,32 @@ class Fencing:
         return common_s + max(map(random_delay_s, self._cib.devices), default=0.0) + priority_delay_s(self._config)
 
     def _sbd(self) -> dict[str, Any]:
-        dump = self._config.sbd_dump
-        settings = self._config.sbd_settings
-        device_lines = settings.all("sbd_device") if settings else []
-        disks = (
-            [disk for _, values in device_lines for disk in re.split(r"[;\s]+", " ".join(values)) if disk]
-            or [disk for disk, _ in dump]
-            or ["/dev/fenceline/sbd"]
-        )
-        watchdog = sbd_watchdog_timeout_s(self._config)
+        watchdog_s = sbd_watchdog_timeout_s(self._config)
+        sbd: dict[str, Any] = {"watchdog_timeout": format_duration(watchdog_s)}
         if _is_diskless(self._cib):
-            if self._config.is_two_node:
-                setting = self._cib.properties.get("have-watchdog") or self._cib.properties["stonith-watchdog-timeout"]
-                raise FencelineError(
-                    f"{setting[1]}: diskless SBD cannot fence safely in a two-node cluster without a quorum device, "
-                    "because neither node knows that it must reset after a split: add an SBD disk, a quorum device, "
-                    "or another fence device"
-                )
+            self._require_quorum()
             # The survivors wait for stonith-watchdog-timeout, as they would for a poison pill.
-            wait_s = watchdog_fencing_s(self._config)
-            wait = {"msgwait": format_duration(round(wait_s))} if wait_s > watchdog else {}
-            return {"watchdog_timeout": format_duration(min(60.0, watchdog)), **wait, **self._start_delay(2 * watchdog)}
-        if len(disks) == 2:  # A topology takes one or three SBD disks.
-            self._dispositions.record(
-                self._cib.source.at(1), "stood in", f"the SBD disks {' and '.join(disks)} become one disk"
-            )
-            self.links[disks.pop()] = "/dev/fenceline/sbd-1"
-        for index, disk in enumerate(disks[:3], 1):
-            name = f"sbd-{index}"
-            self.links[disk] = f"/dev/fenceline/{name}"
-            self.luns.append({"name": name, "filesystem": None, "size": "16M"})
-        msgwait = msgwait_s(self._config) or 2 * watchdog
-        return {
-            "luns": [lun["name"] for lun in self.luns],
-            "watchdog_timeout": format_duration(min(60.0, watchdog)),
-            "msgwait": format_duration(msgwait),
-            **self._start_delay(msgwait),
-        }
+            if (wait_s := watchdog_fencing_s(self._config)) > watchdog_s:
+                sbd["msgwait"] = format_duration(round(wait_s))
+            default_delay_s = 2 * watchdog_s
+        else:
+            names = list(self.sbd_disks.luns.values())
+            self.luns = [{"name": name, "filesystem": None, "size": "16M"} for name in names]
+            self.links = {disk: f"/dev/fenceline/{name}" for disk, name in self.sbd_disks.luns.items()}
+            default_delay_s = msgwait_s(self._config) or 2 * watchdog_s
+            sbd = {"luns": names, **sbd, "msgwait": format_duration(default_delay_s)}
+        self.start_delay_s = round(sbd_start_delay_s(self._config, default_delay_s))
+        if self.start_delay_s:
+            sbd["delay_start"] = format_duration(self.start_delay_s)
+        if not sbd_has_watchdog(self._config):
+            sbd["has_watchdog"] = False
+        return sbd
 
-    def _start_delay(self, msgwait: float) -> dict[str, str]:
-        delay_s = round(sbd_start_delay_s(self._config, msgwait))
-        if delay_s > _MAX_START_DELAY_S:
-            self._dispositions.record(
-                self._cib.source.at(1), "stood in", f"SBD_DELAY_START is shortened to {_MAX_START_DELAY_S} s"
+    def _require_quorum(self) -> None:
+        if self._config.is_two_node:
+            setting = self._cib.properties.get("have-watchdog") or self._cib.properties["stonith-watchdog-timeout"]
+            raise FencelineError(
+                f"{setting[1]}: diskless SBD cannot fence safely in a two-node cluster without a quorum device, "
+                "because neither node knows that it must reset after a split: add an SBD disk, a quorum device, "
+                "or another fence device"
             )
-        return {"delay_start": format_duration(min(delay_s, _MAX_START_DELAY_S))} if delay_s else {}

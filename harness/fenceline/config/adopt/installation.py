@@ -119,6 +119,8 @@ class Installation:
         self.repair += filter(None, [recipe.repair])
         self.not_tested += recipe.not_tested
         self._read_folders += recipe.reads
+        for change, circumstance in recipe.alterations:
+            self._dispositions.record_alteration(resource.location, change, circumstance)
         unused = recipe.parameters.keys()
         self.mention(value for name, (value, _) in resource.parameters.items() if name not in unused)
         self.mention(recipe.parameters.values())

@@ -12,14 +12,18 @@ from fenceline.config.adopt.cib_topology import CibTopology, check_unique_ids
 from fenceline.config.adopt.cib_writer import CibWriter
 from fenceline.config.adopt.corosync_writer import corosync_text
 from fenceline.config.adopt.dispositions import Dispositions
+from fenceline.config.adopt.installation import Installation
+from fenceline.config.adopt.project_paths import why_not_installable
 from fenceline.config.adopt.running_state import as_running
 from fenceline.config.adopt.saved_state import without_saved_state
+from fenceline.config.adopt.sbd import install_sbd
+from fenceline.config.adopt.supplied import Supplied
 from fenceline.config.convert.cluster_conf_cib import untranslated_attributes
 from fenceline.config.formats.cluster_conf import differing_fence_actions
 from fenceline.config.lint.diagnostic import Diagnostic
 from fenceline.config.source.allow_lists import check_names
 from fenceline.config.source.equivalent_cib import with_cluster_conf_cib
-from fenceline.config.source.input_files import SBD_DUMP, SBD_SETTINGS
+from fenceline.config.source.input_files import InputFile
 from fenceline.config.source.source_config import SourceConfig
 from fenceline.core.errors import FencelineError
 from fenceline.model.topology import Topology
@@ -27,6 +31,12 @@ from fenceline.stacks.state import ClusterState
 
 #: The signs of Pacemaker 3 in a CIB or in crm text. Debian 13 has it.
 _PACEMAKER_3 = re.compile(r'validate-with="pacemaker-4|dc-version\W+(value\W+)?3\.')
+
+#: The drop-ins of the cluster's units, which may raise their timeouts.
+_DROP_IN = re.compile(r"(?<![^/])(corosync|pacemaker|sbd)\.service\.d/[^/]+\.conf$")
+_COROSYNC_CONF = "/etc/corosync/corosync.conf"
+#: Pacemaker signs its CIB when it first writes it.
+_HAS_RUN = "/var/lib/pacemaker/cib/cib.xml.sig"
 
 
 def adopt_pacemaker(
@@ -52,7 +62,8 @@ def adopt_pacemaker(
         raise FencelineError(
             f"--stub {', '.join(sorted(forced_stubs - known))}: no such resource; there are {', '.join(sorted(known))}"
         )
-    config = without_saved_state(as_running(config, state, dispositions) if state else config, dispositions)
+    config = as_running(config, state, dispositions) if state else config
+    config = without_saved_state(config, dispositions, is_running=state is not None)
     suspects = _suspect_resources(config, diagnostics)
     described = CibTopology(config, name, budget, dispositions, forced_stubs, suspects, state)
     is_too_old = _choose_release(described)
@@ -61,6 +72,7 @@ def adopt_pacemaker(
     files = {"adopted/cib.xml": (CibWriter(described, topology, installation).text, 0o600)}
     if config.corosync is not None:
         files["adopted/corosync.conf"] = corosync_text(config.corosync, described.layout, topology, dispositions), 0o644
+        _add_other_corosync(described, topology, installation, files["adopted/corosync.conf"][0])
     else:
         assumed = f"{topology.stack.quorum.policy}, token {topology.stack.token:g} s, one link"
         question = "Which token timeout, votes and links does corosync.conf set?"
@@ -69,7 +81,12 @@ def adopt_pacemaker(
     if config.members_inferred_from:
         assumed = f"{', '.join(config.members)}, inferred from {config.members_inferred_from}"
         described.questions.append((cib.source.name, "Which nodes are the members? No file lists them.", assumed))
-    installation.run(*_locks_setup(config, topology), *dict.fromkeys(_tickets_setup(config, dispositions)))
+    if topology.fencing.sbd is not None:
+        install_sbd(config, described.fencing.sbd_disks, described.layout.members, installation, dispositions)
+    _add_drop_ins(config, installation)
+    installation.run(
+        *_locks_setup(config, topology, dispositions), *dict.fromkeys(_tickets_setup(config, dispositions))
+    )
     _record_other_files(config, dispositions)
     return replace(described.adoption(installation), files=files, machines=described.layout.names)
 
@@ -93,6 +110,8 @@ def _translate_cluster_conf(config: SourceConfig, dispositions: Dispositions) ->
     dispositions.record(source.name, "translated", f"Pacemaker replaces cman and rgmanager, with the same {same}")
     for element, pairs in untranslated_attributes(root):
         dispositions.record(source.at(element.line), "left out", f"<{element.tag}> {', '.join(pairs)}")
+    for element in root.all("quorumd"):
+        dispositions.record_alteration(source.at(element.line), "the quorum disk is left out", "member-loss")
     for node, message in differing_fence_actions(root):
         dispositions.record(source.at(node.line), "left out", message)
     return with_cluster_conf_cib(config)
@@ -110,36 +129,69 @@ def _suspect_resources(config: SourceConfig, diagnostics: list[Diagnostic]) -> f
     )
 
 
+def _add_other_corosync(described: CibTopology, topology: Topology, installation: Installation, first: str) -> None:
+    """Give each member its own corosync.conf, where that differs from the text ``first``."""
+    dispositions = described.dispositions
+    for other in described.config.other_corosync:
+        text = corosync_text(other, described.layout, topology, dispositions)
+        machine = described.layout.machine(other.node or "")
+        if machine is None and text != first:
+            dispositions.record(other.source.name, "ignored", "every member runs the first corosync.conf")
+            change = "the file differs from the first, and is left out. Put it into a folder with its node's name"
+            dispositions.record_alteration(other.source.name, change, "always")
+        elif machine is not None and text != first:
+            installation.add(_COROSYNC_CONF, text, machine=machine)
+
+
+def _add_drop_ins(config: SourceConfig, installation: Installation) -> None:
+    for file in config.service_files:
+        match = _DROP_IN.search(file.path_on_node or file.name)
+        if match and not why_not_installable(path := f"/etc/systemd/system/{match[0]}"):
+            installation.supply(Supplied(file.source, path, node=file.node))
+
+
+def _is_booth_file(file: InputFile) -> bool:
+    return all(re.search(rf"(?m)^[ \t]*{key}[ \t]*=", file.source.text) for key in ("site", "ticket"))
+
+
 def _record_other_files(config: SourceConfig, dispositions: Dispositions) -> None:
     for file in config.files:
-        if file.kind in (SBD_DUMP, SBD_SETTINGS):
-            dispositions.record(file.name, "translated", "converted to fencing.sbd, which sets the disk headers")
-        elif file.kind in ("ha.cf", "authkeys", "cluster.conf"):
+        if file.kind in ("ha.cf", "authkeys", "cluster.conf"):
             dispositions.record(file.name, "translated", "Corosync replaces this membership layer")
-    for other in config.other_corosync:
-        dispositions.record(other.source.name, "ignored", "every member runs the first corosync.conf")
     for file in config.service_files:
-        if all(re.search(rf"(?m)^[ \t]*{key}[ \t]*=", file.source.text) for key in ("site", "ticket")):
+        if file.basename in ("multipath.conf", "iscsid.conf"):
+            change = "the file is left out, and the nodes reach their disks by one path with iSCSI's defaults"
+            dispositions.record_alteration(file.name, change, "storage-loss")
+        if _is_booth_file(file):
             dispositions.record(
                 file.name, "left out", "booth is not run: there is only one site, and it has all tickets"
             )
 
 
-def _locks_setup(config: SourceConfig, topology: Topology) -> Iterator[str]:
+def _locks_setup(config: SourceConfig, topology: Topology, dispositions: Dispositions) -> Iterator[str]:
     """Yield the shell command that starts the lock manager, if one is needed and Pacemaker does not start it."""
     if topology.cluster_mountpoints and all(resource.type != "controld" for resource in config.require_cib.resources):
+        if config.cluster_conf is None:  # cman starts it
+            change = "no resource starts the lock manager, so it is started at each boot. Add ocf:pacemaker:controld"
+            dispositions.record_alteration(config.require_cib.source.name, change, "always")
         yield "(until corosync-quorumtool -s; do sleep 1; done; systemctl start dlm) </dev/null >/dev/null 2>&1 &"
 
 
 def _tickets_setup(config: SourceConfig, dispositions: Dispositions) -> Iterator[str]:
-    """Yield shell commands that grant all tickets to this site, which is the only one."""
+    """Yield shell commands that grant all tickets to this site, which is the only one.
+
+    Only booth would grant them again after all nodes were down.
+    """
+    has_agent = any("booth" in resource.type for resource in config.require_cib.resources)
+    has_booth = has_agent or any(map(_is_booth_file, config.service_files))
     for constraint in config.require_cib.constraints("rsc_ticket"):
         name = constraint.get("ticket")
         dispositions.record(
             config.require_cib.at(constraint),
             "stood in",
-            f"{constraint.get('id')}: the ticket {name} is granted at every start, because there is only one site "
-            "and no booth",
+            f"{constraint.get('id')}: the ticket {name} is granted at {'every' if has_booth else 'the first'} start, "
+            "because there is only one site and no booth",
         )
         command = f"crm_ticket --ticket {shlex.quote(name)} --grant --force"
-        yield f"(until {command}; do sleep 1; done) </dev/null >/dev/null 2>&1 &"
+        condition = "" if has_booth else f"[ -e {_HAS_RUN} ] || "
+        yield f"{condition}(until {command}; do sleep 1; done) </dev/null >/dev/null 2>&1 &"

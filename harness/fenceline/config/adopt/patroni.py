@@ -61,7 +61,12 @@ def adopt_patroni(
     """
     files: dict[str, InputFile] = {}
     for file in config.patroni:
-        files.setdefault(config.machine_name(str(parse_patroni(file.source).get("name", "db")), "db"), file)
+        document = parse_patroni(file.source)
+        if files.setdefault(config.machine_name(str(document.get("name", "db")), "db"), file) is not file:
+            change = "another file has the same member name, so this one is left out. Give each member its own name"
+            dispositions.record_alteration(file.name, change, "always")
+        if "pre_promote" in section(document, "postgresql"):
+            dispositions.record_alteration(file.name, "pre_promote is left out. Use provision", "member-loss")
     names, documents = list(files), [parse_patroni(file.source) for file in files.values()]
     spare = (each for number in range(len(names) + 1, 10) if (each := f"member-{number}") not in names)
     machines = [*names, *(next(spare) for _ in range(_MIN_MEMBERS - len(names)))]
@@ -105,6 +110,9 @@ def adopt_patroni(
     if len(names) < len(machines):
         added = ", ".join(machines[len(names) :])
         installation.not_tested.append(f"a cluster without {added}, which is not in the input and was added")
+    if len(names) == 2:
+        change = "a third member is added to the two in the input. Add its file, or use provision"
+        dispositions.record_alteration(config.patroni[0].name, change, "member-loss")
     is_async = not is_synchronous(documents[0])
     questions = [(config.patroni[0].name, "How much may a failover lose?", f"an RPO of {ASYNCHRONOUS_RPO}")] * is_async
     return Adoption(raw, installation, limits, questions)

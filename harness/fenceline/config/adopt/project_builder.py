@@ -48,6 +48,8 @@ from fenceline.model.probes import unprobed_services
 from fenceline.model.topology import Topology
 from fenceline.stacks.state import ClusterState
 
+#: Alerts and access rights, in the syntax of crm and pcs. They have no part in a failover.
+_ABOUT_ADMINISTRATORS = re.compile(r"\s*(pcs\s+(-f\s+\S+\s+)?)?(alert|recipient|acl|role\s|user\s)", re.IGNORECASE)
 _PYTEST_INI = """\
 [pytest]
 testpaths = features
@@ -164,6 +166,9 @@ def _build_project(
         dispositions.record(file_name, "left out", reason)
     for note in config.unread:
         dispositions.record(note.location, "left out", note.text)
+    for location, statement in config.unread_statements.items():
+        if not _ABOUT_ADMINISTRATORS.match(statement):
+            dispositions.record_alteration(location, "the statement could not be read. Give a CIB", "always")
     arguments = config, name or _cluster_name(config), explicit_budget, dispositions, forced_stubs
     if config.cib is not None or config.cluster_conf is not None:
         adoption = adopt_pacemaker(*arguments, diagnostics, state)
@@ -176,6 +181,8 @@ def _build_project(
             dispositions.record(file.name, "ignored", "no machine reads it")  # unless something was recorded
     raw, origin = adoption.raw, config.files[0].name
     raw["not_tested"] = _not_tested(validate_topology(raw, origin), adoption.installation, dispositions)
+    if dispositions.alterations:
+        raw["alterations"] = [alteration.model_dump(mode="json") for alteration in dispositions.alterations]
     diagnostics = [replace(entry, message=one_line(entry.message)) for entry in (*diagnostics, *adoption.limitations)]
     project = Project(
         config, validate_topology(raw, origin), adoption.budget, diagnostics, dispositions, adoption.questions
@@ -205,7 +212,8 @@ def _build_project(
 def _not_tested(topology: Topology, installation: Installation, dispositions: Dispositions) -> list[str]:
     """Return everything that was replaced, or that no client observes."""
     stubs = [f"{', '.join(installation.stubs)}: replaced by stubs"] if installation.stubs else []
-    texts = (*stubs, *unprobed_services(topology), *installation.not_tested, *dispositions.not_tested())
+    altered = [alteration.change for alteration in dispositions.alterations]
+    texts = (*altered, *stubs, *unprobed_services(topology), *installation.not_tested, *dispositions.not_tested())
     return list(dict.fromkeys(one_line(mask(text)) for text in texts))
 
 
@@ -225,6 +233,8 @@ def _check_generated_files(project: Project, tools: Tools) -> None:
         files["drbd.conf"] = re.sub(
             r'include "(.*)";', lambda line: project.files[f"adopted/files{line[1]}"][0], main[0]
         )
+    elif translated := [path for path in project.files if path.startswith("adopted/files/etc/drbd.d/")]:
+        files["drbd.conf"] = "".join(project.files[path][0] for path in translated)
     if not files:
         return
     try:

@@ -22,8 +22,12 @@ _SWITCHES = ("maintenance-mode", "stop-all-resources", "maintenance", "standby")
 _AGENT_STATE = re.compile(r"master-.+|.+-data-status|.+_REPL_INFO|.+_replication_info|hana_\w+|lpa_\w+|runs_ers_\w+")
 
 
-def without_saved_state(config: SourceConfig, dispositions: Dispositions) -> SourceConfig:
-    """Return ``config`` with a CIB that lacks the state, and record each setting that was removed."""
+def without_saved_state(config: SourceConfig, dispositions: Dispositions, is_running: bool) -> SourceConfig:
+    """Return ``config`` with a CIB that lacks the state, and record each setting that was removed.
+
+    A switch may have been forgotten, and so is an alteration. If the cluster ``is_running``, ``as_running`` has
+    already given a standby and a stopped resource their effect.
+    """
     cib = config.require_cib
     root = deep_copy(cib.as_written)
     for block in _blocks_with_state(root):
@@ -34,6 +38,11 @@ def without_saved_state(config: SourceConfig, dispositions: Dispositions) -> Sou
                 "left out",
                 f"{pair.get('name')}={pair.get('value')} is saved run-time state: the cluster is tested without it",
             )
+            name = pair.get("name").replace("_", "-")
+            is_in_effect = is_running and name in ("standby", "target-role")
+            if not (is_in_effect or _AGENT_STATE.fullmatch(pair.get("name"))):
+                change = f"{name} is removed. Save the configuration while the cluster is in normal operation"
+                dispositions.record_alteration(cib.at(pair), change, "always")
     stateless = Cib(cib.source, root, cib.by_pcs)
     stateless.obsolete_properties = cib.obsolete_properties
     return replace(config, cib=stateless)

@@ -33,6 +33,9 @@ _VOLUME_MIB = 256
 #: Matches the device of an NFS mount.
 NFS_DEVICE = re.compile(r"^[\w.-]+:/|^\[?[0-9a-f:]+\]?:/")
 
+#: The names that the kernel gives to the guests' own disks and LUNs. A link there would hide that disk.
+_KERNEL_NAME = re.compile(r"/dev/((sd|vd|ubd)[a-z]|dm-\d+)")
+
 
 class Volumes:
     """Builds the topology's ``storage``.
@@ -197,7 +200,7 @@ class Volumes:
         self.dispositions.record(
             resource.parameters.get("device", ("", resource.location))[1],
             "stood in",
-            f"{device}: links to a LUN on the machine {STORAGE_HOST}",
+            f"{device}: replaced by a LUN on the machine {STORAGE_HOST}",
         )
         yield self.mounts[mountpoint]
 
@@ -239,7 +242,7 @@ class Volumes:
         ):
             installation.not_tested.append("DRBD, which a shared disk replaces")
         for path, target in self.links.items():
-            if path != target and path.startswith("/"):
+            if path != target and path.startswith("/") and not _KERNEL_NAME.fullmatch(path):
                 folder = shlex.quote(path.rpartition("/")[0] or "/")
                 installation.run(f"mkdir -p {folder}; ln -sfn {target} {shlex.quote(path)}")
         for mountpoint, files in self.pages.items():
@@ -255,7 +258,10 @@ class Volumes:
             device = mount_of(topology, Filesystem.model_validate(self.mounts[match[2]])).device
             return device if match[1] == "device" else device.split("/")[-2 if match[1] == "group" else -1]
 
-        values = self.parameters.get(resource.id, {})
+        values = dict(self.parameters.get(resource.id, {}))
+        device = resource.value("device")
+        if resource.type == "Filesystem" and _KERNEL_NAME.fullmatch(device) and device in self.links:
+            values.setdefault("device", self.links[device])
         return {name: re.sub(r"^@(device|group|volume) (.+)@$", filled, text) for name, text in values.items()}
 
     def _export(self, resource: Primitive, device: str, mountpoint: str) -> str:

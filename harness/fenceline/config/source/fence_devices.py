@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import re
+
 from fenceline.config.formats.cib.fencing import IPMI_AGENTS as IPMI
 from fenceline.config.formats.cib.fencing import fencing_delays_s, is_sbd
 from fenceline.config.formats.cib.values import parse_seconds, score_or_zero
@@ -111,6 +113,13 @@ def sbd_start_delay_s(config: SourceConfig, msgwait: float) -> float:
     """Return how long a node waits at boot. For SBD_DELAY_START=yes that is ``msgwait`` seconds (sbd(8))."""
     value = _sbd_setting(config, "sbd_delay_start")
     return msgwait if booleans.SBD.is_true(value) else parse_seconds(value) or 0.0
+
+
+def sbd_has_watchdog(config: SourceConfig) -> bool:
+    """Return whether SBD uses a watchdog. /dev/null and the option -W, given twice, switch it off (sbd(8))."""
+    switches = "".join(re.findall(r"(?<!\S)-(W+)", _sbd_setting(config, "sbd_opts")))
+    is_switched_off = bool(switches) and len(switches) % 2 == 0
+    return _sbd_setting(config, "sbd_watchdog_dev") != "/dev/null" and not is_switched_off
 
 
 def _sbd_setting(config: SourceConfig, name: str) -> str:

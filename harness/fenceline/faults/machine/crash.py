@@ -101,7 +101,8 @@ class Hang(MachineFault):
         watchdog_faults = cluster.faults.active_by_name("fence-watchdog-dead")
         if not has_watchdog or any(self.node in active.fault.targets for active in watchdog_faults):
             return 0.0
-        return topology.fencing.required_sbd.watchdog_timeout
+        sbd = topology.fencing.required_sbd
+        return sbd.watchdog_timeout if sbd.has_watchdog else 0.0
 
     def inject(self, cluster: ClusterHandle) -> None:
         cluster.machine(self.node).pause(self._watchdog_timeout_s(cluster))

@@ -20,6 +20,13 @@ def devices(topology: Topology) -> str:
 _START_SCRIPT = """\
 [ ! -e FIRST_BOOT ] || for try in 1 2 3; do systemctl restart corosync.service; for look in $(seq POLLS); do
 case $(systemctl is-active sbd.service) in active) break 2;; failed) break;; esac; sleep 0.1; done; done"""
+_NO_DELAY = "/run/fenceline-sbd-no-delay"
+#: crmsh too forms a cluster without SBD_DELAY_START. Every later start has the delay, and fails if it is too long.
+_SKIP_FIRST_DELAY = (
+    f"[ ! -e FIRST_BOOT ] || {{ echo SBD_DELAY_START=no >{_NO_DELAY}; "
+    "D=/run/systemd/system/sbd.service.d; mkdir -p $D; "
+    f"printf '[Service]\\nEnvironmentFile=-{_NO_DELAY}\\nExecStartPost=/bin/rm -f {_NO_DELAY}\\n' >$D/first.conf; }}"
+)
 
 
 def seed_member(topology: Topology, node: str, seed: SeedDisk, first_boot_flag: str) -> None:
@@ -37,7 +44,7 @@ def seed_member(topology: Topology, node: str, seed: SeedDisk, first_boot_flag: 
                 "SBD_PACEMAKER=yes",
                 "SBD_STARTMODE=always",
                 f"SBD_DELAY_START={delay}",
-                "SBD_WATCHDOG_DEV=/dev/fenceline/watchdog",
+                f"SBD_WATCHDOG_DEV={'/dev/watchdog' if sbd.has_watchdog else '/dev/null'}",
                 f"SBD_WATCHDOG_TIMEOUT={sbd.watchdog_timeout:.0f}",
                 "SBD_TIMEOUT_ACTION=flush,reboot",
                 "",
@@ -45,10 +52,9 @@ def seed_member(topology: Topology, node: str, seed: SeedDisk, first_boot_flag: 
         ),
     )
     # Under User-Mode Linux the first watchdog is UML's own, which resets nothing. Use the last one, softdog.
-    seed.setup += [
-        "modprobe softdog; mkdir -p /dev/fenceline",
-        "for w in /dev/watchdog[0-9]*; do ln -sfn $w /dev/fenceline/watchdog; done",
-    ]
+    seed.setup.append("modprobe softdog; for w in /dev/watchdog[0-9]*; do ln -sfn $w /dev/watchdog; done")
+    if topology.stack.runs_own_configuration and sbd.delay_start:
+        seed.setup.append(_SKIP_FIRST_DELAY.replace("FIRST_BOOT", first_boot_flag))
     seed.first_boot += [
         link_command(f"/etc/systemd/system/{unit}.service.requires", "sbd") for unit in ("corosync", "pacemaker")
     ]

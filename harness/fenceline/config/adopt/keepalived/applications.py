@@ -7,6 +7,7 @@ from collections.abc import Iterator, Sequence
 from difflib import get_close_matches
 from pathlib import PurePosixPath
 
+from fenceline.config.adopt.dispositions import Dispositions
 from fenceline.config.adopt.installation import Installation
 from fenceline.config.adopt.keepalived.directors import Director
 from fenceline.config.adopt.project_paths import why_not_installable
@@ -27,6 +28,8 @@ _LOCAL_PORT = re.compile(r"(?:(?:localhost|127\.0\.0\.1)(?:[:/ ](\d{2,5})\b)|htt
 _ALWAYS_RUNNING = ("keepalived", "sshd", "ssh", "systemd", "init")
 #: The programs of a stock system. A check that calls one of them needs no file from the input.
 _SYSTEM_PROGRAM = re.compile(r"(/usr)?/s?bin/(?!.*(che?c?k|\.(sh|py|pl)$)).+|[^/]+")
+
+_APPLICATION_FAULTS = ("service-kill", "service-hang")
 
 
 def _directives(block: Directive) -> Iterator[Directive]:
@@ -62,8 +65,19 @@ def checked_ports(checks: str) -> list[int]:
     return list(dict.fromkeys(port for text in _LOCAL_PORT.findall(checks) if 0 < (port := int(text or 80)) < 2**16))
 
 
+def record_forwarding(config: SourceConfig, location: str, dispositions: Dispositions) -> None:
+    """Record that the directors forward packets for the virtual server at ``location``, unless the input decides."""
+    if not any("ip_forward" in file.source.text for file in config.service_files):
+        change = "ip_forward is not in the input, and is switched on. Add the file that sets it"
+        dispositions.record_alteration(location, change, "always")
+
+
 def add_missing_scripts(
-    config: SourceConfig, directors: Sequence[Director], process: str, installation: Installation
+    config: SourceConfig,
+    directors: Sequence[Director],
+    process: str,
+    installation: Installation,
+    dispositions: Dispositions,
 ) -> None:
     """Add a stub for each script that the input lacks. That of a check looks for ``process``, if there is one."""
     supplied = {file.basename for file in config.service_files}
@@ -78,5 +92,8 @@ def add_missing_scripts(
                 check = f"pgrep -x {process} >/dev/null" if process and line.name == "script" else "true"
                 installation.add(path, f"#!/bin/sh\n{check}\n")
                 installation.not_tested.append(f"{PurePosixPath(path).name}, which is not in the input")
+                if check != "true":
+                    change = "the check is not in the input, and a right one replaces it. Add the script"
+                    dispositions.record_alteration(PurePosixPath(path).name, change, faults=_APPLICATION_FAULTS)
             if not path.endswith(("sh", "python3")) or is_missing:
                 break

@@ -109,7 +109,7 @@ class _Builder:
             if block not in self._probed_servers
         ]
         process = next((entry["process"] for entry in entries), "")
-        applications.add_missing_scripts(self._input, self._directors, process, self._installation)
+        applications.add_missing_scripts(self._input, self._directors, process, self._installation, self._dispositions)
         for director in self._directors:
             self._install(director)
         raw = {
@@ -302,6 +302,7 @@ class _Builder:
             kind = block.last("lb_kind", "lvs_method")
             forwarding = kind.words[-1].lower() if kind and kind.words[-1].lower() in ("dr", "tun") else "nat"
             if forwarding == "nat":
+                applications.record_forwarding(self._input, self._first.file.at(block), self._dispositions)
                 self._installation.run(
                     "echo 1 >/proc/sys/net/ipv4/ip_forward",
                     "for c in /proc/sys/net/ipv4/conf/*; do echo 0 >$c/send_redirects; done",

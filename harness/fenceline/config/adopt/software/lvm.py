@@ -10,6 +10,7 @@ from fenceline.config.adopt.software.recipe import Recipe
 from fenceline.config.formats.cib.values import is_true
 from fenceline.config.formats.cib.view import Cib, Primitive
 from fenceline.config.formats.lvm_paths import parse_lvm_path
+from fenceline.config.source.source_config import SourceConfig
 
 _NAME = re.compile(r"[A-Za-z0-9_][A-Za-z0-9_.-]{0,62}")
 
@@ -67,7 +68,7 @@ def volume_groups(cib: Cib, forced_stubs: Collection[str]) -> dict[str, VolumeGr
     return usable
 
 
-def recipe(group: VolumeGroup, all_groups: Collection[VolumeGroup]) -> Recipe:
+def recipe(group: VolumeGroup, all_groups: Collection[VolumeGroup], config: SourceConfig) -> Recipe:
     """Return the recipe for the resources of ``group``. Its first start replaces the disk's initial file system."""
     name, device = group.name, group.device
     allow = f"--config 'activation/volume_list=[\"{name}\"]'"
@@ -84,16 +85,26 @@ def recipe(group: VolumeGroup, all_groups: Collection[VolumeGroup]) -> Recipe:
             f"lvcreate {allow} -q -y -Zn -Wn -l {100 // len(group.volumes)}%VG -n {volume} {name}",
             f"mkfs.ext4 -qF -E nodiscard -d $ROOT /dev/{name}/{volume}",
         ]
-    untagged = ", ".join(f'"{other.name}"' for other in all_groups if not other.is_tagged)
-    settings = (
-        # A DRBD device and the disk below it would be duplicates.
-        'devices { filter = ["a|^/dev/sd|", "a|^/dev/drbd|", "r|.*|"] }\n'
-        'global { system_id_source = "uname" }\n'
-        f"activation {{ volume_list = [{untagged}] }}\n"
-    )
+    # A DRBD device and the disk below it would be duplicates.
+    settings = 'devices { filter = ["a|^/dev/sd|", "a|^/dev/drbd|", "r|.*|"] }\n' + _access_settings(all_groups, config)
     return Recipe(
         start_s=2.5,
         files={"/etc/lvm/lvmlocal.conf": settings},
         setup=("modprobe dm-mod",),
         before_start="\n".join([*lines, f"vgchange -q -an {name}"]),
     )
+
+
+def _access_settings(groups: Collection[VolumeGroup], config: SourceConfig) -> str:
+    """Return the settings that keep a volume group on one node: those of the input's lvm.conf, or else right ones."""
+    files = [file for file in config.service_files if file.basename in ("lvm.conf", "lvmlocal.conf")]
+    if not any(file.basename == "lvm.conf" for file in files):
+        untagged = ", ".join(f'"{group.name}"' for group in groups if not group.is_tagged)
+        return f'global {{ system_id_source = "uname" }}\nactivation {{ volume_list = [{untagged}] }}\n'
+    files.sort(key=lambda file: file.basename)  # lvmlocal.conf overrides lvm.conf
+    text = re.sub("#.*", "", "\n".join(file.source.text for file in files))
+    sources = re.findall(r'\bsystem_id_source\s*=\s*"(\w*)"', text)
+    # The other sources need the real nodes' files. They too give each node an id of its own.
+    source = "uname" if sources and sources[-1] not in ("", "none") else "none"
+    lists = re.findall(r"\bvolume_list\s*=\s*\[[^\]]*\]", text)
+    return f'global {{ system_id_source = "{source}" }}\nactivation {{ {"".join(lists[-1:])} }}\n'

@@ -23,7 +23,7 @@ _CONFIG, _SOCKET = "/etc/mysql/my.cnf", "/run/mysqld/mysqld.sock"
 _SITE_SETTINGS = (
     r"(base|data|tmp|plugin.|lc.messages.)dir|socket|pid.file|user|password|log.error|\S*log.file|(log.bin|relay.log)(.index)?|"
     r"(log.bin|relay.log)\S*(?=\s*=\s*/)|innodb\S*(dir|path|buffer.pool\S*|log.(file|buffer).size|files.in.group)|"
-    r"key.buffer\S*|query.cache.size|max.connections|server.id|ssl\S*|init.file|plugin.load\S*|secure.file.priv|"
+    r"key.buffer\S*|query.cache.size|max.connections|ssl\S*|init.file|plugin.load\S*|secure.file.priv|"
     r"gtid.mode|enforce.gtid.consistency|mysqlx\S*|default.authentication.plugin|\S+.info.repository|"
     r"wsrep.(provider|cluster.address|node.\S+|sst.(auth|method|receive.address)|notify.cmd)"
 ).replace(r"\S", r"[\w-]")
@@ -108,7 +108,9 @@ def _settings(site: Site, data: str, supplied: tuple[Supplied, ...]) -> dict[str
     config += f"datadir={data}\nsocket={_SOCKET}\nignore_db_dirs=lost+found\n"
     statements = files["/etc/mysql/fenceline.sql"].replace("wsrep_on=OFF", "sql_log_bin=0")
     if site.is_promotable:
-        config += "log_bin=binlog\nsync_binlog=1\nrelay_log=relay\nread_only=1\n"
+        has_binlog = not supplied or any(re.search(r"(?m)^\s*log.bin\s*(=|$)", each.source.text) for each in supplied)
+        config += "log_bin=binlog\n" if has_binlog else ""
+        config += "sync_binlog=1\nrelay_log=relay\nread_only=1\n"
         statements += "".join(
             f"GRANT ALL ON *.* TO {_REPLICATION_USER}@'{host}' IDENTIFIED BY '{_REPLICATION_USER}';\n"
             for host in ("%", "localhost")
@@ -122,6 +124,9 @@ def _supplied(site: Site, *more: Edit) -> tuple[Supplied, ...]:
     files = [
         file for file in site.files(r"\.cnf$") if re.search(r"(?m)^\[(mysqld|server|maria|galera)", file.source.text)
     ]
+    nodes_with_id = {file.node for file in files if re.search(r"(?m)^\s*server.id\b", file.source.text)} - {None}
+    if len(nodes_with_id) < len(site.config.members):
+        edits += (disabled("server.id", "the file is for several members, and each needs an id of its own"),)
     files.sort(key=lambda file: "\n!include" not in file.source.text)  # what it includes overrides it
     return tuple(
         Supplied(

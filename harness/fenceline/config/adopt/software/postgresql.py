@@ -44,6 +44,8 @@ _EDITS = (
     ),
 )
 _SETTINGS = "/etc/fenceline/postgresql.conf"
+#: The generated settings shorten these. Files that omit them get PostgreSQL's own defaults.
+_DEFAULT_TIMEOUTS = "wal_receiver_timeout = 60s\nwal_retrieve_retry_interval = 5s\n"
 #: Parameters of the agent pgsql that describe the installation, or need the real site's archive and accounts.
 _SITE_PARAMETERS = (
     *("config", "pgdba", "pghost", "pglibs", "pgdb", "start_opt", "monitor_user", "monitor_password", "monitor_sql"),
@@ -79,6 +81,7 @@ def paf(site: Site) -> Recipe | None:
         guarantees={"write_quorum": 2} if is_synchronous else {"rpo": ASYNCHRONOUS_RPO},
         supplied=supplied,
         not_tested=_not_tested(site, supplied),
+        alterations=(("a node that returns copies the primary's data, which PAF leaves to you", "rejoin"),),
         assumption=(
             "Is the replication synchronous, and how does a failed node rejoin?",
             f"{replication}; the node copies the primary's data before its cluster software starts, which PAF leaves "
@@ -175,7 +178,8 @@ def _supplied(site: Site) -> tuple[Supplied, ...]:
 def _includes(supplied: tuple[Supplied, ...]) -> dict[str, str]:
     """Return the file that PostgreSQL reads last, so that the input's settings override Fenceline's."""
     paths = dict.fromkeys(file.path for file in supplied)
-    return {"/etc/fenceline/replication.conf": "".join(f"include '{path}'\n" for path in paths)}
+    includes = "".join(f"include '{path}'\n" for path in paths)
+    return {"/etc/fenceline/replication.conf": _DEFAULT_TIMEOUTS + includes if includes else ""}
 
 
 def _port(site: Site) -> int:

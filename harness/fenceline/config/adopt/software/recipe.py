@@ -15,6 +15,7 @@ from fenceline.config.formats.cib.view import Primitive
 from fenceline.config.lint.diagnostic import Diagnostic
 from fenceline.config.source.input_files import InputFile
 from fenceline.config.source.source_config import SourceConfig
+from fenceline.model.alteration import Circumstance
 
 #: Each member's own disk has the data that is on no shared disk, and the empty databases that others are copied from.
 LOCAL_DATA = "/var/lib/fenceline"
@@ -43,6 +44,7 @@ class Recipe:
         supplied: The input's files that it runs.
         reads: The start of the paths of further input files that it reads as they are.
         not_tested: What is replaced or cannot be observed. Every verdict names it.
+        alterations: (change, when it matters) for each addition that could hide a mistake.
         assumption: (question, assumed answer) about something that the input does not say.
         limitation: A behaviour by design that makes a scenario fail.
     """
@@ -60,6 +62,7 @@ class Recipe:
     supplied: tuple[Supplied, ...] = ()
     reads: tuple[str, ...] = ()
     not_tested: tuple[str, ...] = ()
+    alterations: tuple[tuple[str, Circumstance], ...] = ()
     assumption: tuple[str, str] | None = None
     limitation: Diagnostic | None = None
 

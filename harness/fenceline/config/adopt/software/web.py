@@ -13,6 +13,7 @@ from fenceline.config.adopt.supplied import Edit, Supplied, disabled
 from fenceline.config.formats.names import identifier
 from fenceline.config.lint.haproxy.proxies import Section, binds, forwards, loopback_binds, sections
 from fenceline.config.source.input_files import InputFile
+from fenceline.model.alteration import Circumstance
 from fenceline.model.probes import UNCONFIRMED
 
 _HOSTNAME = '"$(cat /etc/hostname)"'
@@ -152,11 +153,8 @@ def nginx(site: Site) -> Recipe:
             *servers.setup,
             *[_NONLOCAL_BIND] * _needs_nonlocal_bind(site, text),
         ),
-        not_tested=(
-            *servers.not_tested,
-            *(site.default_settings(files) or [_generated(site)]),
-            *_assumed_bind(site, text),
-        ),
+        not_tested=(*servers.not_tested, *(site.default_settings(files) or [_generated(site)])),
+        alterations=_assumed_bind(site, text),
     )
 
 
@@ -222,10 +220,10 @@ def haproxy(site: Site) -> Recipe:
                 for port in dict.fromkeys(all_ports)
                 if port not in probes
             ),
-            *_assumed_bind(site, text),
             *[f"the certificates of {site.resource.id}, which are generated"] * (" crt " in text),
             *["a restart of HAProxy by systemd, which is switched off"] * bool(site.config.keepalived),
         ),
+        alterations=_assumed_bind(site, text),
     )
 
 
@@ -293,14 +291,17 @@ def _generated(site: Site) -> str:
     return f"the pages and certificates of {site.resource.id}, which are generated"
 
 
-def _assumed_bind(site: Site, text: str) -> list[str]:
-    return ["ip_nonlocal_bind, which is not in the input and was switched on"] * _needs_nonlocal_bind(site, text)
+def _assumed_bind(site: Site, text: str) -> tuple[tuple[str, Circumstance], ...]:
+    change = "ip_nonlocal_bind is not in the input, and is switched on. Add the file that sets it"
+    return ((change, "always"),) if _needs_nonlocal_bind(site, text) else ()
 
 
 def _needs_nonlocal_bind(site: Site, text: str) -> bool:
     """Return whether a standby must listen on a floating address, and the input does not say whether it may."""
     is_decided = any("ip_nonlocal_bind" in file.source.text for file in site.config.service_files)
-    binds = any(re.search(rf"\b(bind|listen)\s.*\b{re.escape(vip)}:", text) for vip in site.layout.new_addresses)
+    # HAProxy's option transparent binds to any address.
+    patterns = (rf"\b(bind|listen)\s.*\b{re.escape(vip)}:(?!.*\btransparent\b)" for vip in site.layout.new_addresses)
+    binds = any(re.search(pattern, text) for pattern in patterns)
     return binds and site.runs_on_standby and not is_decided
 
 

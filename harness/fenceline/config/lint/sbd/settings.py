@@ -2,12 +2,14 @@
 
 from __future__ import annotations
 
+import math
 import re
 from collections.abc import Iterator
 
 from fenceline.config.formats.cib.fencing import is_sbd
 from fenceline.config.formats.cib.values import parse_seconds
-from fenceline.config.lint.diagnostic import SHOWN_BY_HANG, Diagnostic, cib_rule, diagnostic_at, rule
+from fenceline.config.lint.diagnostic import SHOWN_BY_HANG, SHOWN_BY_REJOIN, Diagnostic, cib_rule, diagnostic_at, rule
+from fenceline.config.source.fence_devices import msgwait_s, sbd_start_delay_s, sbd_watchdog_timeout_s
 from fenceline.config.source.source_config import CibConfig, SourceConfig
 from fenceline.model import booleans
 
@@ -15,6 +17,7 @@ _SHOWN_BY_ISOLATION = "all networks of the active node are cut, those to its dis
 _MIN_WATCHDOG_S = 3.0
 _DEFAULT_WATCHDOG_S = 5.0
 _DEFAULT_SYNC_TIMEOUT_S = 30.0  # corosync-qdevice(8)
+_DEFAULT_START_TIMEOUT_S = 90.0  # systemd-system.conf(5)
 #: Separators that people put between devices. Only the semicolon is valid.
 _DEVICE_SEPARATORS = r"[;,\s]+"
 
@@ -58,6 +61,36 @@ def check_short_watchdog_timeout(config: SourceConfig, _budget: float) -> Iterat
             *(location for _, location in short),
             message=f"the watchdog timeout is {short[0][0]} s: a node resets itself if its disk stalls for that long",
         )
+
+
+@rule("sbd-start-timeout", "SBD's sysconfig file: SBD_DELAY_START; systemd.service(5)", SHOWN_BY_REJOIN)
+def check_start_delay(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
+    """SBD_DELAY_START is longer than systemd lets sbd take to start, so a node does not rejoin after a reboot."""
+    sysconfig = config.sbd_settings
+    if sysconfig is None:
+        return
+    delay_s = sbd_start_delay_s(config, msgwait_s(config) or 2 * sbd_watchdog_timeout_s(config))
+    timeout_s = _start_timeout_s(config)
+    if delay_s >= (timeout_s or _DEFAULT_START_TIMEOUT_S):
+        yield diagnostic_at(
+            sysconfig.at(sysconfig.all("sbd_delay_start")[-1][0]),
+            message=(
+                f"sbd waits {delay_s:g} s at its start, but systemd ends it after "
+                f"{timeout_s or _DEFAULT_START_TIMEOUT_S:g} s: Pacemaker does not start after a reboot. Raise "
+                "TimeoutStartSec in /etc/systemd/system/sbd.service.d, and add that file to the input"
+            ),
+        ).as_warning_if(timeout_s is None)
+
+
+def _start_timeout_s(config: SourceConfig) -> float | None:
+    """Return the start timeout in the input's drop-ins for sbd, or None if there is none."""
+    drop_ins = [file for file in config.service_files if "sbd.service.d/" in (file.path_on_node or file.name)]
+    text = "\n".join(file.source.text for file in sorted(drop_ins, key=lambda file: file.basename))
+    values = re.findall(r"(?m)^\s*Timeout(?:Start)?Sec\s*=(.+)", text)
+    if not values:
+        return None
+    # 0 and "infinity" mean no limit. A time span may have several parts, such as "2min 30s".
+    return sum(parse_seconds(part) or 0.0 for part in re.findall(r"[\d.]+\s*[a-z]*", values[-1])) or math.inf
 
 
 @rule("sbd-disks", "sbd(8): one disk or three", _SHOWN_BY_ISOLATION)
