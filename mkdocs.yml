@@ -55,6 +55,7 @@ nav:
       - reference/invariants.md
       - reference/impacts.md
       - reference/differences.md
+      - reference/alterations.md
       - reference/lint-rules.md
       - reference/topology.md
       - reference/variations.md
