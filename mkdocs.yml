@@ -33,6 +33,7 @@ nav:
       - how-to/downtime.md
       - how-to/rto.md
       - how-to/databases.md
+      - how-to/sign-off.md
   - Understand a failure:
       - how-to/examine-a-run.md
       - how-to/replay.md

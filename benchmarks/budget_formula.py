@@ -14,12 +14,12 @@ import sys
 from pathlib import Path
 from tempfile import TemporaryDirectory
 
-from fenceline.config.adopt.acceptance import run_scenarios
 from fenceline.config.adopt.project_builder import make_project
 from fenceline.config.formats.source import Source
 from fenceline.config.source.input_files import classify_sources
 from fenceline.judge import judge_folder
 from fenceline.model.verdict import Verdict
+from fenceline.signoff.suite import FEATURE, RUNS, run_pytest
 
 MAX_RATIO = 1.5
 _NODES = ("alpha", "beta", "gamma")
@@ -97,8 +97,11 @@ def measure(files: dict[str, str]) -> tuple[float, float, Verdict]:
     with TemporaryDirectory() as name:
         folder = Path(name)
         project.write(folder)
-        run_scenarios(
-            folder, folder, ["-qq", "--fenceline-driver=virtual", "--fenceline-seed=1", "-k", "active_node_hangs"]
+        run_pytest(
+            folder,
+            [FEATURE],
+            folder / RUNS,
+            ["-qq", "--fenceline-driver=virtual", "--fenceline-seed=1", "-k", "active_node_hangs"],
         )
         judgement = judge_folder(min((folder / "runs").glob("*/events.jsonl")).parent)
     return project.budget.node_loss, max(incident.seconds for incident in judgement.failovers), judgement.verdict

@@ -23,9 +23,11 @@ from fenceline.model.node_logs import FILE
 from fenceline.model.run_folder import run_hashes
 from fenceline.model.run_migration import RUNS
 from fenceline.report import history
+from fenceline.signoff.suite import collect_scenarios
 from tests.judge.episode_builder import Episode
 from tests.judge.logs import Log, ns, topology
 from tests.report.history_helpers import make_run
+from tests.signoff.helpers import save_run, subject_of
 
 ROOT = Path(__file__).resolve().parents[1]
 RUN = "reports/runs/20260101T000000.000-soak"
@@ -162,6 +164,22 @@ def _save_run(run: Path, log: Log) -> None:
     (run / "topology.yaml").write_text(dump_topology(log.topology))
     (run / "events.jsonl").write_text("".join(event.to_json() + "\n" for event in log.events))
     (run / "run.json").write_text(json.dumps(RUNS.stamped({"scenario": "Soak", "sha256": run_hashes(run)})))
+
+
+def tested_scenarios(folder: Path, count: int, rng: Random) -> None:
+    """Write ``count`` scenarios, each with a requirement and a passed run."""
+    lines = ["Feature: Acceptance"]
+    for number in range(count):
+        lines += [
+            f"  @req(HA-{rng.randrange(count // 3)})",
+            f"  Scenario: Failover {number}",
+            '    Given the topology "web-iscsi" is up and "web" is answering',
+            f"    When {rng.choice(_FAULTS)}",
+        ]
+    (folder / "features/acceptance.feature").write_text("\n".join(lines) + "\n")
+    subject = subject_of(folder, *collect_scenarios(folder))
+    for scenario in subject.scenarios:
+        save_run(subject, folder / "reports/runs", scenario.title, verdict="PASS", definition=scenario.definition)
 
 
 def history_rows(folder: Path, count: int, rng: Random) -> None:

@@ -50,6 +50,7 @@ JOBS = (
     Job("logs", ("fenceline", "logs", inputs.RUN), inputs.failovers, 10, "failovers"),
     Job("runs trend", ("fenceline", "runs", "trend"), inputs.history_rows, 10_000, "runs"),
     Job("report", ("fenceline", "report"), inputs.history_rows, 10_000, "runs"),
+    Job("acceptance", ("fenceline", "acceptance", "--runs", "reports/runs"), inputs.tested_scenarios, 30, "runs"),
 )
 
 

@@ -25,9 +25,9 @@ from typing import Any
 
 from pytest_bdd import given, parsers, then
 
-from fenceline.config.adopt.acceptance import run_pytest
 from fenceline.judge import judge_folder
 from fenceline.scenario.context import ScenarioContext
+from fenceline.signoff.suite import run_pytest
 
 MACHINE, OUTPUT = "app-01", "stock-client.txt"
 #: How long a client runs. Every failover here is over by then.

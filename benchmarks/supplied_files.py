@@ -11,12 +11,12 @@ import sys
 import tempfile
 from pathlib import Path
 
-from fenceline.config.adopt.acceptance import FEATURE
 from fenceline.config.adopt.project_builder import make_project
 from fenceline.config.formats.source import Source
 from fenceline.config.source.input_files import classify_sources
 from fenceline.report import history
 from fenceline.scenario.names import slug
+from fenceline.signoff.suite import FEATURE
 from tests.config.supplied import CLUSTERS, MISTAKES, POWER
 
 _TIMEOUT_S = 900

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import contextlib
 import functools
 import os
 import random
@@ -47,6 +48,7 @@ from fenceline.scenario.names import (
     GATE,
     KEPT_SESSION,
     REPEAT,
+    REQUIREMENT,
     is_scenario,
     marker_option,
     marker_options,
@@ -93,6 +95,7 @@ if TYPE_CHECKING:
 _MARKERS = (
     f"{FENCELINE}(*topologies, service=None, changes=None, repeat=1, gates=()): run the test on each topology",
     f"{REPEAT}(N): run the scenario N times",
+    f"{REQUIREMENT}(*ids): the requirements that the scenario shows, for the acceptance report",
     f"{GATE}(gate): a limit for a percentile of the failover time, from a tag such as @p95(10s)",
     "acceptance: what the cluster must survive",
     "known_bad: the cluster has a seeded defect, and the named invariant must be violated",
@@ -478,6 +481,7 @@ def fenceline_context(request: pytest.FixtureRequest, fenceline_pool: ClusterPoo
     """The ``ScenarioContext`` of the current scenario: its run, and its cluster once a step has brought one up."""
     from fenceline.scenario.context import ScenarioContext
     from fenceline.scenario.forked_test import boot_seed_of
+    from fenceline.scenario.provenance import provenance_of_test
     from fenceline.scenario.run import Run, RunInfo
 
     config, repetition = request.config, repetition_of(request.node)
@@ -500,6 +504,7 @@ def fenceline_context(request: pytest.FixtureRequest, fenceline_pool: ClusterPoo
     with reporting_full_disk(runs_dir(config)):
         require_space(runs_dir(config))
         run = Run(Run.new_folder(runs_dir(config), title), info, fenceline_pool.log)
+    run.provenance = provenance_of_test(request.node)
     request.addfinalizer(functools.partial(os.close, mark_in_use(run.folder)))
     context = ScenarioContext(
         run, fenceline_pool, project_of(config).topologies, option(config, "release"), option(config, "set")
@@ -663,6 +668,9 @@ def pytest_runtest_makereport(
     has_failed = report.failed or hasattr(report, "wasxfail")
     if context and not context.is_finished and call.excinfo and has_failed:  # a subtest, after which the test goes on
         context.record_error(call.excinfo.value)
+    if report.failed and context and context.run.judgement and context.run.judgement.verdict is Verdict.PASS:
+        with contextlib.suppress(OSError):  # a full disk may be the reason
+            context.run.note(test_failed=True)
     if call.when == "call" and _POINTS in item.stash and _POINT not in item.stash:
         setattr(report, _SWEEP_POINTS, item.stash[_POINTS])
     if context and context.run.judgement and call.excinfo and getattr(report, "wasxfail", "") == _KNOWN_DEFECT:
@@ -755,6 +763,7 @@ def _conclude(item: pytest.Item, error: BaseException | None) -> None:
         from fenceline.judge.verdict import load_run
 
         item.stash[_POINTS] = context.sweep_range.points(load_run(context.run.folder)[0])
+        context.run.note(points=item.stash[_POINTS])
     if judgement.verdict is not Verdict.PASS:
         error_class = InvariantViolated if judgement.verdict is Verdict.FAIL else NotJudged
         raise error_class(

@@ -22,15 +22,16 @@ from fenceline.attach.live_topology import live_topology
 from fenceline.attach.programs import vrrp_adverts
 from fenceline.attach.settings import FILE, AttachError, WrongMachine
 from fenceline.attach.stop import LiveLog
-from fenceline.config.adopt import acceptance, live_acceptance
 from fenceline.core.progress import Progress
 from fenceline.journal.journal import ATTACHED_AGENT, Entry
+from fenceline.signoff import live
 from tests.attach.sample import raw_settings, settings
 from tests.attach.ssh_helpers import host_key  # noqa: F401  (a fixture)
 from tests.attach.stub_nodes import StubSession
 from tests.config.adopt.acceptance_helpers import project, run_folder  # noqa: F401  (a fixture)
 from tests.fabrics import skip_unless
 from tests.judge.logs import B, green
+from tests.signoff.helpers import subject_of, write_report
 
 
 def member(folder, node, name="shop", address="10.0.0.2", key="k", ring="1.9", uuid="a" * 36, nodes=""):
@@ -172,8 +173,9 @@ def test_only_a_later_pass_clears_a_failed_rehearsal(project, monkeypatch):
         given.extend(option for option in options if "exclude" in option)
         run_folder(project / "elsewhere", "Fixed").parent.rename(runs)
 
-    monkeypatch.setattr(live_acceptance, "run_pytest", run_pytest)
-    report = acceptance.write_report(project, live_acceptance.run_live(project, [], False), expected=2)
+    monkeypatch.setattr(live, "run_scenarios", run_pytest)
+    folder = live.run_live(subject_of(project, "Dangerous", "Fixed"), [], False)
+    report = write_report(project, folder, "Dangerous", "Fixed")
     assert given == ["--fenceline-exclude=Dangerous"] and "failed in rehearsal and were not run: 1" in report.summary
 
 

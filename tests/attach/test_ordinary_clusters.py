@@ -14,7 +14,6 @@ import pytest
 from fenceline.attach.agent import stack_start_script
 from fenceline.attach.live_topology import live_topology
 from fenceline.attach.manual_steps import Rejoiner, StackStarter
-from fenceline.config.adopt import acceptance
 from fenceline.judge.timeline.history import History
 from fenceline.judge.timeline.redundancy import redundancy
 from fenceline.model.cluster_status import status_problems
@@ -29,6 +28,7 @@ from tests.attach.sample import raw_settings, settings
 from tests.config.adopt.acceptance_helpers import project, run_folder  # noqa: F401  (a fixture)
 from tests.config.adopt.runnable_helpers import adopt
 from tests.judge.logs import A, B, green
+from tests.signoff.helpers import write_report
 
 WEB = load_topology("web-iscsi")
 DUMMY = '<primitive id="{}" class="ocf" provider="heartbeat" type="Dummy"/>'
@@ -139,7 +139,7 @@ def test_the_report_names_manual_steps_and_the_initial_state(project):
     run_folder(
         folder, "One", started_by_hand(14).add(1, "stack", None, "initial", conditions=["old is stopped"]).events
     )
-    summary = acceptance.write_report(project, folder, expected=1).summary
+    summary = write_report(project, folder, "One").summary
     assert f"not enabled at boot on {A}" in summary and "taken as healthy: old is stopped" in summary
 
 

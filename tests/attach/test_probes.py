@@ -25,7 +25,6 @@ from fenceline.attach.offered_faults import live_refusal
 from fenceline.attach.probes import LiveClient, RemoteClient
 from fenceline.attach.programs import recorder, relay
 from fenceline.attach.settings import AttachError, Host
-from fenceline.config.adopt import acceptance
 from fenceline.config.adopt.attach_settings import _Mapper, application_listener
 from fenceline.faults.base import make_fault
 from fenceline.model.event import Request
@@ -34,8 +33,10 @@ from fenceline.model.verdict import Verdict
 from fenceline.observe.log import EventLog
 from fenceline.observe.loop import ObserverLoop
 from fenceline.observe.pgsql import message
-from fenceline.report.acceptance import LiveRun, read_row
 from fenceline.scenario.live_plan import note_skipped, plan_scenario
+from fenceline.signoff import decision
+from fenceline.signoff.evidence import read_evidence
+from fenceline.signoff.suite import LIVE
 from fenceline.stacks.attached import Site
 from fenceline.stacks.pacemaker.attached import AttachedPacemaker
 from tests.attach.sample import KEY, VIP, settings
@@ -43,6 +44,7 @@ from tests.attach.stub_nodes import StubSession
 from tests.clocks import WAIT_TIMEOUT_S
 from tests.config.adopt.acceptance_helpers import project, run_folder  # noqa: F401  (a fixture)
 from tests.judge.logs import green
+from tests.signoff.helpers import write_report
 
 MONITOR, SHOP = Listener("0.0.0.0", 80, "exporter", 1), Listener("*", 9000, "java", 2)
 NGINX, BY_AGENT = Listener("::", 80, "nginx", 4), Listener("*", 1521, "tnslsnr", 3)
@@ -200,28 +202,33 @@ def test_no_member_probes_its_own_cluster(monkeypatch, boot, refused):
 
 
 @pytest.mark.parametrize("service", [{}, {"port": 80}])
-def test_a_service_without_a_probe_is_neither_attacked_nor_accepted(tmp_path, service):
+def test_a_service_without_a_probe_is_neither_attacked_nor_accepted(project, service):
     topology, written = attached(**service)
     steps = [SimpleNamespace(name='the topology "web-iscsi" is up and "web" is answering')]
     assert "set its probe" in plan_scenario(steps, SimpleNamespace(topology=topology, settings=written)).refusal
-    folder = run_folder(tmp_path, "Another service fails over")
+    live = project / "reports" / "a" / LIVE
+    live.parent.mkdir(parents=True)
+    run_folder(project, "Other").parent.rename(live)
+    folder = live / "Other"
     (folder / "topology.yaml").write_text(dump_topology(topology))
-    assert "web was not measured" in LiveRun([], {}).gaps([read_row(folder, {})])[0]
+    assert "web was not measured" in write_report(project, live.parent, "Other").summary
 
 
 @pytest.mark.parametrize("fault", ["network-cut", "power-off"])
 def test_a_cluster_is_accepted_only_after_a_power_loss(project, monkeypatch, fault):
-    monkeypatch.setattr(acceptance, "count_errors", lambda adoption: 0)
+    monkeypatch.setattr(decision, "_configuration_errors", lambda assessment: ())
     events = [
         replace(event, data=event.data | {"fault": fault}) if event.kind == "fault.begin" else event
         for event in green().events
     ]
-    live = project / "reports" / "a" / acceptance.LIVE
-    assert read_row(run_folder(live, "Run", events), {}).verdict is Verdict.PASS
+    live = project / "reports" / "a" / LIVE
+    assert read_evidence(run_folder(project, "Run", events)).verdict is Verdict.PASS
+    live.parent.mkdir(parents=True)
+    (project / "runs").rename(live)
     note_skipped(live, "Something breaks", "it is not offered")
-    report = acceptance.write_report(project, live.parent, expected=2)
-    assert report.accepted == (fault == "power-off") == ("not accepted" not in report.summary)
-    assert "Not tested: Something breaks." in report.summary
+    report = write_report(project, live.parent, "Run", "Something breaks")
+    assert report.accepted == (fault == "power-off") == ("Not accepted" not in report.summary)
+    assert 'Not run on the real cluster: "Something breaks".' in report.summary
 
 
 def check_probes(folder: Path) -> None:

@@ -11,14 +11,15 @@ import yaml
 from fenceline.attach.discovery import Listener, Member
 from fenceline.attach.settings import FILE, AttachError, Interface
 from fenceline.cli import main
-from fenceline.config.adopt import acceptance, live_acceptance
 from fenceline.config.adopt.project_builder import allow_for_boot, make_project
 from fenceline.config.formats.source import Source
 from fenceline.config.source.input_files import classify_sources
 from fenceline.guest.ssh import Result
+from fenceline.signoff import live, suite
 from tests.attach.sample import raw_settings, settings
 from tests.config.adopt.acceptance_helpers import project, run_folder  # noqa: F401  (a fixture)
 from tests.judge.logs import B, green
+from tests.signoff.helpers import planned, subject_of, write_report
 
 KEEPALIVED_CONF = """\
 vrrp_instance web {
@@ -61,7 +62,8 @@ def test_a_name_that_is_no_host_name_is_refused():
 @pytest.mark.parametrize("options", [["--dry-run"], ["--driver=attach"], ["--live", "--jobs=2"], ["--live"]])
 def test_nothing_is_run_without_live_and_an_attached_project(project, monkeypatch, options):
     monkeypatch.chdir(project)
-    monkeypatch.setattr(acceptance.subprocess, "Popen", pytest.fail)
+    monkeypatch.setattr(suite, "collect_scenarios", lambda project: [planned("Cut")])
+    monkeypatch.setattr(suite.subprocess, "Popen", pytest.fail)
     assert main(["acceptance", *options]) != 0
 
 
@@ -80,16 +82,17 @@ def test_a_failed_rehearsal_is_not_repeated_live(project, monkeypatch, include_f
         given.extend(options)
         run_folder(project / "elsewhere", "Harmless").parent.rename(runs)
 
-    monkeypatch.setattr(live_acceptance, "run_pytest", run_pytest)
-    report = acceptance.write_report(project, live_acceptance.run_live(project, [], include_failed), expected=2)
+    monkeypatch.setattr(live, "run_scenarios", run_pytest)
+    folder = live.run_live(subject_of(project, "Harmless", "Dangerous"), [], include_failed)
+    report = write_report(project, folder, "Harmless", "Dangerous")
     assert ("--fenceline-exclude=Dangerous" in given) is not include_failed
-    assert ("failed in rehearsal and were not run: 1" in report.summary) is not include_failed
-    assert not report.accepted and "the real cluster" in report.summary
+    assert include_failed or "failed in rehearsal and were not run: 1" in report.summary
+    assert not report.accepted and "the real machines" in report.first_page
     assert "../acceptance-1/runs/Dangerous/report.html" in report.page.read_text()
 
 
 def test_the_generated_deadlines_cover_the_boot_of_a_real_server():
     adopted = make_project(classify_sources([Source("keepalived.conf", KEEPALIVED_CONF)]))
     allow_for_boot(adopted, settings().boot_timeout)
-    deadlines = re.findall(r"switched on\n.* within (\d+) seconds", adopted.files[acceptance.FEATURE][0])
+    deadlines = re.findall(r"switched on\n.* within (\d+) seconds", adopted.files[suite.FEATURE][0])
     assert min(map(int, deadlines)) > settings().boot_timeout

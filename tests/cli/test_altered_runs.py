@@ -9,13 +9,13 @@ import pytest
 
 from fenceline.chaos.disk_limit import trim
 from fenceline.cli import main
-from fenceline.config.adopt.acceptance import read_rows
 from fenceline.core.clock import HostClock
 from fenceline.judge import judge
 from fenceline.observe.log import EventLog
 from fenceline.report import history
-from fenceline.report.acceptance import read_row
 from fenceline.scenario.run import Run, RunInfo
+from fenceline.signoff.evidence import read_evidence
+from fenceline.signoff.saved_runs import runs_in
 from tests.corpus import runs as corpus
 from tests.judge.logs import green, ns
 from tools.reference.seeded_defects import matrix
@@ -70,7 +70,7 @@ def test_an_altered_run_has_the_verdict_broken(folder, capsys, alter):
     assert main(["runs", "judge", str(folder), "--json"]) == 2
     assert json.loads(capsys.readouterr().out)["verdict"] == "BROKEN"
     assert [figures.verdict for figures in history.load(folder.parent)] == ["BROKEN"]
-    assert read_row(folder, {}).verdict == "BROKEN"
+    assert read_evidence(folder).verdict == "BROKEN"
 
 
 def test_removing_the_file_with_the_hashes_does_not_help(folder):
@@ -138,4 +138,4 @@ def test_an_edited_verdict_does_not_reach_the_history(folder):
 def test_acceptance_does_not_leave_out_a_damaged_run(folder, name, damage):
     """An earlier run of the scenario, which may have passed, would count instead."""
     damage(folder / name)
-    assert [row.verdict for row in read_rows(folder.parent, {"shows": {}})] == ["BROKEN"]
+    assert [read_evidence(run.folder).verdict for run in runs_in(folder.parent)] == ["BROKEN"]

@@ -9,14 +9,15 @@ import sys
 import pytest
 
 from fenceline.cli import main
-from fenceline.config.adopt.acceptance import create_report_folder, write_report
 from fenceline.config.source import tools
 from fenceline.core.masking import Secrets
+from fenceline.signoff.suite import create_report_folder
 from tests.config.adopt.acceptance_helpers import run_folder
 from tests.config.clusters import CLEAN, COROSYNC, CRM
 from tests.config.secrets_helpers import RecordingTools, write_input
 from tests.config.source.input_files_helpers import CIB
 from tests.plugin_helpers import CHECKOUT, CONFTEST
+from tests.signoff.helpers import write_report
 
 #: Parameters of fence agents, resource agents and services.
 NAMES = [

@@ -18,7 +18,6 @@ import pytest
 import yaml
 
 from fenceline.cli import main, make_parser
-from fenceline.config.adopt.acceptance import write_report
 from fenceline.config.adopt.project_builder import make_project
 from fenceline.config.formats.source import Source
 from fenceline.config.source import tools
@@ -27,6 +26,7 @@ from fenceline.core.errors import FencelineError
 from tests.config.clusters import CASES, CLEAN, CRM, KEEPALIVED, PCS
 from tests.config.secrets_helpers import RecordingTools, write_input
 from tests.config.source.input_files_helpers import CIB
+from tests.signoff.helpers import write_report
 
 HOST_TEXT = "host-file-content"
 PARSER = make_parser()

@@ -2,6 +2,6 @@
 
 import shutil
 
-from fenceline.config.adopt import acceptance
+from fenceline.signoff.page import BROWSERS
 
-BROWSER = next((path for name in acceptance._BROWSERS if (path := shutil.which(name))), None)
+BROWSER = next((path for name in BROWSERS if (path := shutil.which(name))), None)

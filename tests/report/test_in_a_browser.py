@@ -9,7 +9,6 @@ from urllib.parse import unquote
 
 import pytest
 
-from fenceline.config.adopt import acceptance
 from fenceline.model.load import load_run_topology
 from fenceline.report import history
 from fenceline.report.history_page import history_page
@@ -19,6 +18,7 @@ from tests.report import nights, sample
 from tests.report.history_helpers import OLD, make_runs
 from tests.report.in_a_browser_helpers import BROWSER
 from tests.report.run_page_helpers import save
+from tests.signoff.helpers import write_report
 
 WIDTHS = (1280, 390)
 #: A page that loads the report in a frame of each width and prints the width that the content needs.
@@ -45,7 +45,7 @@ def page(request, tmp_path):
     adopted = request.getfixturevalue("project")
     base = adopted / "reports" / "a"
     write_run_page(run_folder(base, "The active node loses power"))
-    return acceptance.write_report(adopted, base, expected=1).page
+    return write_report(adopted, base).page
 
 
 def opened(path, profile, *options):

@@ -20,8 +20,8 @@ from fenceline.model.event import Event
 from fenceline.model.load import TopologyError, load_topology
 from fenceline.model.verdict import Verdict
 from fenceline.observe.guests import parse_line
-from fenceline.report.acceptance import read_row
 from fenceline.report.run_page import write_run_page
+from fenceline.signoff.evidence import read_evidence
 from tests.untrusted.inputs import SECRET, write_run, write_topology
 
 PROBE = {"kind": "resource", "agent": "lsb:x", "port": 80, "probe": {"command": "true"}}
@@ -183,7 +183,7 @@ def test_text_from_a_run_is_escaped_in_reports(tmp_path):
     run = write_run(tmp_path / "mail/runs/run", text='"><script>alert(1)</script>')
     assert main(["report", "--runs-dir", str(run.parent)]) == 0
     pages = [write_run_page(run), run / "timeline.svg", tmp_path / "mail/history.html"]
-    for text in (*(page.read_text() for page in pages), read_row(run, {}).picture):
+    for text in (*(page.read_text() for page in pages), read_evidence(run).picture):
         assert "alert(1)" in text and "<script>alert" not in text
 
 
@@ -223,7 +223,7 @@ def test_an_event_with_nonsense_data_gets_a_message(kind, data, tmp_path, capsys
     assert main(["runs", "judge", str(run)]) != 0
     assert f"BROKEN: evidence: the log is damaged: the data of {kind} at 6.000 s" in capsys.readouterr().out
     assert "events.jsonl: an event's data" in refusal(capsys, "chaos", "replay", run)
-    assert read_row(run, {}).verdict == "BROKEN"
+    assert read_evidence(run).verdict == "BROKEN"
 
 
 @pytest.mark.parametrize(

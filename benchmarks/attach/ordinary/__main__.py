@@ -22,10 +22,10 @@ from pathlib import Path
 from benchmarks.attach.ordinary import clusters
 from benchmarks.attach.site import FENCELINE, Site, run, running_site
 from benchmarks.attach.verdicts import Comparison, ground_truth
-from fenceline.config.adopt.acceptance import LIVE, count_scenarios
 from fenceline.judge import judge_folder
 from fenceline.model.run_folder import read_run_facts
 from fenceline.scenario.live_plan import read_skipped
+from fenceline.signoff.suite import LIVE, collect_scenarios
 
 Checks = Iterator[tuple[str, bool]]
 _SUITE_TIMEOUT_S = 3 * 3600
@@ -54,7 +54,7 @@ def check_verdicts(site: Site, is_whole_suite: bool) -> Checks:
     [folder] = site.project.glob(f"reports/acceptance-*/{LIVE}")
     runs, skipped = sorted(log.parent for log in folder.glob("[0-9]*/events.jsonl")), read_skipped(folder)
     if is_whole_suite:
-        is_complete = len(runs) + len(skipped) == count_scenarios(site.project)
+        is_complete = len(runs) + len(skipped) == len(collect_scenarios(site.project))
         yield f"the suite is complete: {len(runs)} scenarios ran, and {len(skipped)} cannot run live", is_complete
     events, topology = clusters.staging_log(site)
     for path in runs:

@@ -153,6 +153,11 @@ def _files_in(
             yield from _files_in(child, f"{name}/{child.name}", ignored, (*parents, real))
 
 
+def files_below(path: Path, name: str) -> dict[str, Path]:
+    """Return the files at and below ``path``, by names that begin with ``name``."""
+    return dict(_files_in(path, name, ()))
+
+
 def file_hashes(files: Mapping[str, Path]) -> dict[str, str]:
     """Return a hash of the content and the permissions of each of ``files``. Raise OSError if one is unreadable."""
     hashes = {}
@@ -164,7 +169,7 @@ def file_hashes(files: Mapping[str, Path]) -> dict[str, str]:
 
 def tree_hash(path: Path) -> str:
     """Return a hash of the files at and below ``path``, which need not exist. Raise OSError if one is unreadable."""
-    return _digest(file_hashes(dict(_files_in(path, "", ()))))
+    return _digest(file_hashes(files_below(path, "")))
 
 
 def _digest(data: object) -> str:

@@ -80,6 +80,12 @@ class _Facts(BaseModel):
     sha256: dict[str, str] = {}  # see ``run_hashes``
     verdict_sha256: str = ""  # of verdict.json, from which the history takes its figures
     variation: list[str] = []  # the values of --fenceline-set
+    varied_by: list[str] = []  # the options and overrides by which the cluster differed from its files
+    fingerprint: dict[str, str] = {}  # see ``fenceline.model.fingerprint``
+    definition: str = ""  # the hash of the scenario's steps or code
+    attachment: str = ""  # on a real cluster: the hash of attach.yaml
+    points: list[int] = []  # the ``point_ns`` of the further runs that its scenario needs
+    test_failed: bool = False  # whether pytest failed the test although the verdict is PASS
     given: _TopologyReference | None = None  # the topology and the overrides that the scenario named
 
 

@@ -29,6 +29,7 @@ from fenceline.scenario.faults import ScenarioFaults
 from fenceline.scenario.injection_points import SweepRange
 from fenceline.scenario.names import SECOND_TOPOLOGY
 from fenceline.scenario.pool import ClusterPool
+from fenceline.scenario.provenance import OVERRIDES, cluster_fingerprint
 from fenceline.scenario.roles import THE_DC, assign_roles, resolve_node
 from fenceline.scenario.run import Run
 from fenceline.scenario.settling import settle
@@ -93,6 +94,8 @@ class ScenarioContext:
         """
         if self._cluster is not None:  # a new cluster would start a new log, and hide what has happened so far
             raise FaultError(SECOND_TOPOLOGY)
+        if changes:
+            self.run.provenance["varied_by"].append(OVERRIDES)
         changes = varied_changes(name, self._topologies, changes, self._settings)
         if fields := hidden_fields(changes):
             raise MissingSecretError(
@@ -102,6 +105,9 @@ class ScenarioContext:
             lambda: load_with_overrides(name, self._topologies, changes, "the scenario", self._release),
             self.pool.progress.notice,
         )
+        if not (changes or topology.variation.is_empty):
+            self.run.provenance["varied_by"].append("the section `variation` of its topology")
+        self.run.provenance["fingerprint"] = cluster_fingerprint(name, self._topologies, None if changes else topology)
         topology = self.pool.resolve(topology)
         self.given = stable_name(name, self._topologies), changes
         service = service or next(iter(topology.services), "")

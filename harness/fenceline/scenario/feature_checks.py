@@ -24,7 +24,7 @@ from fenceline.scenario.feature_reader import feature_text, sections_of
 from fenceline.scenario.gates import Gate
 from fenceline.scenario.grammar.reader import Reading, StepReader, UnreadableStep
 from fenceline.scenario.grammar.tokens import Names
-from fenceline.scenario.names import REPEAT, REPEAT_TAG, is_fenceline_step, slug
+from fenceline.scenario.names import REPEAT, REPEAT_TAG, REQUIREMENT, REQUIREMENT_TAG, is_fenceline_step, slug
 from fenceline.scenario.outline_checks import outline_problems
 from fenceline.scenario.step_requirements import capability_problems, given_topology, reader_for, readings_of
 
@@ -87,12 +87,14 @@ def title_problems(path: Path) -> Iterator[str]:
 
 
 def tag_problems(path: Path, feature: Feature) -> Iterator[str]:
-    """Yield a message for each malformed ``@repeat(N)`` or ``@p95(10s)`` tag, which would be silently ignored."""
+    """Yield a message for each malformed ``@repeat(N)``, ``@req(ID)`` or ``@p95(10s)``, which would be ignored."""
     for template in feature.scenarios.values():
         owners = filter(None, (feature, template.rule, template, *template.examples))
         for tag in sorted({tag for owner in owners for tag in owner.tags}):
             if tag.lower().startswith(REPEAT) and not re.fullmatch(REPEAT_TAG, tag):
                 yield f"{path}:{template.line_number}: @{tag} has no valid count; write @{REPEAT}(5): {template.name}"
+            elif tag.lower().startswith(f"{REQUIREMENT}(") and not re.fullmatch(REQUIREMENT_TAG, tag):
+                yield f"{path}:{template.line_number}: @{tag} needs one id; write @{REQUIREMENT}(HA-1): {template.name}"
             elif re.match(r"[pP](?:[\d.]+[(=<:-]|[5-9]\d$)", tag) and Gate.parse(tag) is None:
                 yield f"{path}:{template.line_number}: @{tag} is no valid gate; write @p95(10s): {template.name}"
 

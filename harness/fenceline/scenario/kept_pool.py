@@ -13,6 +13,7 @@ from fenceline.core.errors import FencelineError
 from fenceline.core.progress import LineWriter, Progress
 from fenceline.judge.verdict import judge
 from fenceline.model.event import LOG_VERSION, Ready, ScenarioBegin, ScenarioEnd
+from fenceline.model.fingerprint import configuration_hash
 from fenceline.model.topology import Topology
 from fenceline.model.verdict import Verdict
 from fenceline.scenario.pool import ClusterPool
@@ -27,6 +28,7 @@ class KeptPool(ClusterPool):
         super().__init__(ClusterOptions(), Progress())
         self._last: tuple[Topology, Path] | None = None  # the last cluster in real time, and its consoles
         self._versions: dict[str, str] = {}
+        self._configuration = ""
         self._is_watched = False
 
     @property
@@ -58,6 +60,7 @@ class KeptPool(ClusterPool):
         cluster = super().acquire(topology, begin, consoles, seed)
         if cluster is not kept:
             self._versions = cluster.versions()
+            self._configuration = configuration_hash(topology)
         if not self.log.clock.is_repeatable:
             self._last = topology, consoles
         return cluster
@@ -107,6 +110,8 @@ class KeptPool(ClusterPool):
             return ""
         if (options, snapshots) != (self.options, self._uses_snapshots):
             return "it was built with other options"
+        if configuration_hash(cluster.topology) != self._configuration:
+            return "its configuration files have changed"
         if not cluster.consoles.is_dir():
             return "the folder of its consoles was deleted"
         if violation := self._violation():

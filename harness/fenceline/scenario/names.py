@@ -12,6 +12,8 @@ from fenceline.core.repetition import REPETITION_PARAMETER
 
 #: The marker and the tag pattern of a scenario that runs more than once.
 REPEAT, REPEAT_TAG = "repeat", r"repeat\(([1-9][0-9]{0,3})\)"
+#: The marker and the tag pattern of a scenario that shows a requirement.
+REQUIREMENT, REQUIREMENT_TAG = "req", r"req\(([^\s(),]+)\)"
 #: The marker of a percentile gate (see ``fenceline.scenario.gates``).
 GATE = "percentile_gate"
 #: The fixture that every Fenceline step takes. It provides the ``ScenarioContext``.

@@ -28,6 +28,7 @@ from fenceline.machines.drivers import is_repeatable, make_clock, snapshot_setti
 from fenceline.machines.protocol import ForksMachines
 from fenceline.machines.reaper import reap
 from fenceline.model.event import CommandRun, events_of
+from fenceline.model.fingerprint import configuration_hash
 from fenceline.model.load import dump_topology
 from fenceline.model.topology import Service, Topology
 from fenceline.model.verdict import Judgement
@@ -255,6 +256,7 @@ class ClusterPool:
             images = list(Guests(topology, self.options.debs, self.progress).images.values())
         except FencelineError:  # building the cluster will report it, with a verdict
             return None
+        settings += configuration_hash(topology)
         return None if any(image.boots_itself for image in images) else Snapshot.of(topology, images, settings)
 
     def _restore(self, topology: Topology, snapshot: Snapshot, consoles: Path) -> ProvisionedCluster | None:

@@ -150,6 +150,8 @@ class Run:
         #: How often a guest computed for so long that the host's real time may have been added to its virtual time.
         #: Such a run may not be reproducible.
         self.bursts = 0
+        #: Further keys of run.json, which must be set before ``begin``: see ``fenceline.scenario.provenance``.
+        self.provenance: dict[str, Any] = {"varied_by": []}
         self._topology_hash = ""  # taken at the start, so that a change during the run shows too
 
     @staticmethod
@@ -216,6 +218,7 @@ class Run:
             **self.info.seeds,
             "driver": self.info.driver,
             "topology": topology.name,
+            **self.provenance,
             "begun": datetime.now(UTC).isoformat(timespec="seconds"),
             **build_facts(),
             "host_kernel": platform.release(),

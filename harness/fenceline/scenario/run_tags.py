@@ -1,4 +1,4 @@
-"""The tags that say how often a scenario runs: ``@repeat(N)``, and percentile gates such as ``@p95(10s)``.
+"""The tags with an argument: ``@req(ID)``, ``@repeat(N)``, and percentile gates such as ``@p95(10s)``.
 
 They may stand on a feature, a rule, a scenario or an Examples table.
 """
@@ -12,7 +12,7 @@ from typing import Any, cast
 import pytest
 
 from fenceline.scenario.gates import Gate, gates_of
-from fenceline.scenario.names import GATE, REPEAT, REPEAT_TAG, own_repeat_count
+from fenceline.scenario.names import GATE, REPEAT, REPEAT_TAG, REQUIREMENT, REQUIREMENT_TAG, own_repeat_count
 from fenceline.scenario.options import option
 
 
@@ -31,6 +31,14 @@ def highest_run_count(definition: pytest.Item) -> int:
         elif mark.name == REPEAT and not option(definition.config, "repeat"):
             counts.append(mark.args[0])
     return max(counts)
+
+
+def requirements_of(item: pytest.Item) -> tuple[str, ...]:
+    """Return the ids of the requirements that the scenario ``item`` shows."""
+    keys = {str(key) for marker in item.iter_markers(REQUIREMENT) for key in marker.args}
+    # If a test module binds the feature file, pytest-bdd makes the whole tag the name of a marker.
+    keys.update(match[1] for marker in item.iter_markers() if (match := re.fullmatch(REQUIREMENT_TAG, marker.name)))
+    return tuple(sorted(keys))
 
 
 def take_tags(feature: Any) -> dict[int, list[pytest.MarkDecorator]]:
@@ -65,6 +73,8 @@ def apply_tags(test: Callable[..., Any], template: Any, markers: dict[int, list[
 def _marker(tag: str) -> pytest.MarkDecorator | None:
     if gate := Gate.parse(tag):
         return cast(pytest.MarkDecorator, getattr(pytest.mark, GATE)(gate))
+    if requirement := re.fullmatch(REQUIREMENT_TAG, tag):
+        return cast(pytest.MarkDecorator, getattr(pytest.mark, REQUIREMENT)(requirement[1]))
     match = re.fullmatch(REPEAT_TAG, tag)
     return getattr(pytest.mark, REPEAT)(int(match[1])) if match else None
 

@@ -1,6 +1,5 @@
-"""The acceptance report and the commands ``adopt`` and ``acceptance``."""
+"""The acceptance report of an adopted cluster, and the commands ``adopt`` and ``acceptance``."""
 
-import html
 import json
 import re
 import subprocess
@@ -16,9 +15,8 @@ from fenceline.core.errors import FencelineError
 from fenceline.judge.verdict import judgement_to_json
 from fenceline.model.event import Event
 from fenceline.model.private_files import private_folder
-from fenceline.model.verdict import Verdict
-from fenceline.report.acceptance import Row, summary
 from fenceline.report.start_problems import start_problems
+from fenceline.signoff import suite
 from tests.clocks import eventually
 from tests.config.adopt.acceptance_helpers import (
     BANNED,
@@ -29,14 +27,16 @@ from tests.config.clusters import CLEAN
 from tests.config.source.tools_helpers import TOOLS, in_image
 from tests.judge.logs import Log
 from tests.report import sample
+from tests.signoff.helpers import planned, write_report
 
 
 def test_report_has_summary_scenarios_and_diagnostics(project):
     base = project / "reports" / "a"
     run_folder(base, "The active node loses power")
-    report = acceptance.write_report(project, base, expected=1)
+    report = write_report(project, base)
     page = report.page.read_text()
-    assert report.summary in re.sub("</?b>", "", html.unescape(page))
+    assert "Its configuration has 1 error." in report.first_page and "no objective was stated" in report.first_page
+    assert "adopted/cib.xml" in page
     assert "pacemaker" in page and "2.1.5" in page
     assert "crm.txt:19" in page and "cli-ban-g-on-two" in page
     assert "<h3>Kept</h3>" in page and "The active node loses power" in page
@@ -49,11 +49,11 @@ def test_expected_outage_is_marked_as_expected(project, monkeypatch):
     base = project / "reports" / "a"
     incident = replace(sample.web_incident(), seconds=80.0, expected_s=62.0)
     judgement = replace(sample.passed(), incidents=(incident,))
-    monkeypatch.setattr("fenceline.report.acceptance.judge", lambda events, _: judgement)
+    monkeypatch.setattr("fenceline.signoff.evidence.judge", lambda events, _: judgement)
     run_folder(base, "All nodes lose their power")
-    report = acceptance.write_report(project, base, expected=1)
-    assert re.search(r"80\.00 ± [\d.]+, of which 62\.00 s expected", report.page.read_text())
-    assert "was 18.0 s, not counting expected outages." in report.summary
+    report = write_report(project, base, "All nodes lose their power")
+    assert re.search(r"80\.00 ± [\d.]+ s, of which 62\.00 s expected", report.text)
+    assert re.search(r"18\.00 ± [\d.]+ s, besides 62 s that were expected", report.first_page)
 
 
 @pytest.mark.integration
@@ -67,8 +67,8 @@ def test_killing_accept_stops_the_scenarios(project, tmp_path):
             sys.executable,
             "-c",
             (
-                "import sys, pathlib; from fenceline.config.adopt import acceptance; sys.executable = sys.argv[1]; "
-                "acceptance.run_scenarios(pathlib.Path(sys.argv[2]), pathlib.Path(sys.argv[2]), [])"
+                "import sys, pathlib; from fenceline.signoff import suite; sys.executable = sys.argv[1]; "
+                "suite.run_pytest(pathlib.Path(sys.argv[2]), [], pathlib.Path(sys.argv[2]), [])"
             ),
             scenarios,
             project,
@@ -82,54 +82,19 @@ def test_killing_accept_stops_the_scenarios(project, tmp_path):
 
 
 def test_a_project_without_runs_is_not_accepted(project):
-    report = acceptance.write_report(project, project / "reports" / "none")
-    assert not report.accepted and not report.is_decided
-    assert report.summary == "No scenario was run on the cluster pair. Its configuration has 1 error."
+    report = write_report(project, project / "reports" / "none")
+    assert report.decision.exit_status == 2 and "Its configuration has 1 error." in report.summary
 
 
-def row(verdict, outage=None, name="The node hangs", expected_s=0.0):
-    return Row(name, verdict, "because", outage, expected_s=expected_s, counted_s=(outage or 0.0) - expected_s)
+def test_an_edit_of_the_input_files_was_not_tested(project):
+    run_folder(project / "reports" / "a", "The active node loses power")
+    (project / "config/corosync.conf").write_text("totem {}")
+    assert "The edits of config/corosync.conf were not tested" in write_report(project, project / "reports/a").summary
 
 
-def adoption(errors=0, **changes):
-    diagnostics = [[{"severity": "error"}] * errors, [{"severity": "warning"}]]
-    defaults = {"topology": "pair", "budget": 45.0, "is_budget_explicit": False, "diagnostics": diagnostics}
-    return defaults | {"not_tested": []} | changes
-
-
-@pytest.mark.parametrize(
-    ("rows", "planned", "facts", "expected"),
-    [
-        (
-            [row(Verdict.PASS, 12.3)],
-            1,
-            adoption(),
-            "The longest downtime of the cluster pair was 12.3 s. It passed all 1 scenarios, which shows only that it "
-            "works as configured: the limit of 45 s comes from its own timeouts",
-        ),
-        ([row(Verdict.PASS, 12.3)], 1, adoption(is_budget_explicit=True), "scenarios within the required 45 s."),
-        ([row(Verdict.PASS)], 1, adoption(), "No client of the cluster pair saw an outage."),
-        ([row(Verdict.INVALID)], 1, adoption(), "a scenario that ended early may have caused one."),
-        (
-            [row(Verdict.PASS, 12.3), row(Verdict.PASS, 207.5, expected_s=200)],
-            2,
-            adoption(),
-            "was 12.3 s, not counting",
-        ),
-        (
-            [row(Verdict.PASS), row(Verdict.FAIL)],
-            2,
-            adoption(1),
-            'It failed 1 of 2 scenarios, first "The node hangs". Its configuration has 1 error.',
-        ),
-        ([row(Verdict.PASS, 50), replace(row(Verdict.FAIL, 9), is_over=False)], 2, adoption(), "at least 9.0 s"),
-        ([row(Verdict.PASS), row(Verdict.INVALID)], 2, adoption(), "1 of 2 scenarios passed, and 1 were not decided"),
-        ([row(Verdict.PASS)], 3, adoption(), "not accepted yet: 1 of 3 scenarios passed, and 2 were not run"),
-        ([row(Verdict.PASS)], 1, adoption(not_tested=["a", "b"]), "Not tested: a; b."),
-    ],
-)
-def test_the_summary_has_the_downtime_the_verdict_and_what_was_not_tested(rows, planned, facts, expected):
-    assert expected in " ".join(summary(facts, rows, planned))
+@pytest.fixture
+def one_scenario(monkeypatch):
+    monkeypatch.setattr(suite, "collect_scenarios", lambda project: [planned("The active node loses power")])
 
 
 @pytest.fixture
@@ -137,7 +102,7 @@ def failed_run(monkeypatch):
     """Return a function like ``run_folder``, whose runs fail. All other runs pass."""
     length = len(sample.heartbeat_cut())
     monkeypatch.setattr(
-        "fenceline.report.acceptance.judge",
+        "fenceline.signoff.evidence.judge",
         lambda events, _: sample.passed() if len(events) == length else sample.failed(),
     )
     return lambda base, scenario: run_folder(base, scenario, sample.heartbeat_cut()[:-1])
@@ -147,27 +112,30 @@ def test_a_failure_has_its_recommended_change_and_the_result_with_it(project, fa
     base = project / "reports" / "a"
     failed_run(base, "The active node loses power")
     run_folder(base / "changed", "The active node loses power")
-    page = acceptance.write_report(project, base, expected=1).page.read_text()
+    page = write_report(project, base).page.read_text()
     assert "pcs constraint remove cli-ban-g-on-two\n# or\ncrm configure delete cli-ban-g-on-two" in page
-    assert re.search(r"before the change</a></td><td>not survived.*\n.*after the change</a></td><td>survived", page)
+    assert re.search(r'After this change: <a href="changed/runs/[^"]*">PASS', page)
 
 
 @pytest.mark.integration
 @in_image
 def test_only_failed_scenarios_are_repeated_and_only_the_copy_is_changed(project, monkeypatch, failed_run):
     base, calls = project / "reports" / "a", []
-    failed_run(base, "The active node loses power")
+    failed = failed_run(base, "The active node loses power")
+    origin = "features/acceptance.feature::test_the_active_node_loses_power"
+    (failed / "run.json").write_text(json.dumps({"scenario": "The active node loses power", "origin": origin}))
+    (failed / "verdict.json").write_text('{"verdict": "FAIL"}')
     run_folder(base, "The active node hangs")
     monkeypatch.setattr(acceptance, "run_pytest", lambda folder, tests, *_: calls.append((folder, tests)))
-    acceptance.retry_with_changes(project, base, [], TOOLS)
+    acceptance.retry_with_changes(project, acceptance.read_adoption(project), base, [], TOOLS)
     copy = private_folder(base) / "changed"
-    assert calls == [(copy, ["features/acceptance.feature::test_the_active_node_loses_power"])]
+    assert calls == [(copy, [origin])]
     assert "cli-ban" not in (copy / "adopted/cib.xml").read_text()
     assert not list(base.rglob("cib.xml"))
     assert "cli-ban" in (project / "adopted/cib.xml").read_text()
 
 
-def test_accept_stops_if_the_cluster_does_not_come_up(project, monkeypatch, capsys):
+def test_accept_stops_if_the_cluster_does_not_come_up(project, monkeypatch, capsys, one_scenario):
     def failed_start(_project, tests, runs, _options):
         assert tests == [acceptance.BRING_UP_FEATURE], "no scenario may run"
         resources = [{"name": name, "active": False, "failed": False} for name in ("ip", "web")]
@@ -186,10 +154,8 @@ def test_accept_stops_if_the_cluster_does_not_come_up(project, monkeypatch, caps
     assert "web does not start: one apache: web: no such file: /etc/web.conf" in capsys.readouterr().err
 
 
-def test_accept_needs_an_adopted_project(tmp_path, monkeypatch, capsys):
-    monkeypatch.chdir(tmp_path)
-    assert main(["acceptance"]) == 2
-    assert "there is no adoption.json" in capsys.readouterr().err
+def test_a_damaged_adoption_json_is_refused(tmp_path):
+    assert acceptance.read_adoption(tmp_path) is None
     (tmp_path / "adoption.json").write_text("{")
     with pytest.raises(FencelineError, match="adopt the cluster again"):
         acceptance.read_adoption(tmp_path)
@@ -207,12 +173,12 @@ def test_accept_needs_an_adopted_project(tmp_path, monkeypatch, capsys):
         (["--driver=uml", "-j2"], ["-n", "2", "--dist=worksteal"]),
     ],
 )
-def test_simulations_run_in_parallel_one_per_cpu(project, monkeypatch, arguments, xdist_options):
+def test_simulations_run_in_parallel_one_per_cpu(project, monkeypatch, arguments, xdist_options, one_scenario):
     passed = []
     monkeypatch.chdir(project)
     monkeypatch.setattr("os.sched_getaffinity", lambda pid: {0, 1, 5})
-    monkeypatch.setattr(acceptance, "run_scenarios", lambda project, folder, options: passed.extend(options))
-    monkeypatch.setattr(acceptance, "bring_up", lambda project, folder, options: None)
+    monkeypatch.setattr(suite, "run_scenarios", lambda project, scenarios, runs, options: passed.extend(options))
+    monkeypatch.setattr(acceptance, "bring_up", lambda *_: None)
     assert main(["acceptance", *arguments]) == 2
     assert passed[1:] == xdist_options
 
@@ -236,7 +202,7 @@ def test_incomplete_run_is_ignored(project):
     base = project / "reports" / "a"
     (base / "runs" / "half").mkdir(parents=True)
     (base / "runs" / "half" / "events.jsonl").write_text("{")
-    assert acceptance.write_report(project, base).summary.startswith("No scenario was run")
+    assert write_report(project, base).assessment.runs == []
 
 
 def test_report_shows_the_verdict_of_the_judge(project):
@@ -245,23 +211,7 @@ def test_report_shows_the_verdict_of_the_judge(project):
     from fenceline.judge import judge_folder
 
     verdict = json.loads(judgement_to_json(judge_folder(folder)))["verdict"]
-    page = acceptance.write_report(project, base, expected=1).page.read_text()
-    assert f"<td>{verdict}</td>" in page
-
-
-def test_a_pdf_needs_a_browser_that_prints(project, monkeypatch, tmp_path):
-    page = acceptance.write_report(project, project / "reports" / "a").page
-    monkeypatch.setenv("PATH", str(tmp_path / "bin"))
-    with pytest.raises(FencelineError, match="no Chromium"):
-        acceptance.write_pdf(page)
-    browser = tmp_path / "bin" / "chromium"
-    browser.parent.mkdir()
-    browser.write_text("#!/bin/sh\nexit 1\n")
-    browser.chmod(0o755)
-    with pytest.raises(FencelineError, match="did not print"):
-        acceptance.write_pdf(page)
-    browser.write_text('#!/bin/sh\nfor a; do case $a in --print-to-pdf=*) : > "${a#*=}";; esac; done\n')
-    assert acceptance.write_pdf(page) == page.with_suffix(".pdf")
+    assert f"<td>{verdict}</td>" in write_report(project, base, "The active node hangs").page.read_text()
 
 
 def test_masking_leaves_generated_text_intact(project):

@@ -69,18 +69,20 @@ def add_accept(commands: Commands) -> None:
     accept = commands.add(
         "acceptance",
         lazy("acceptance", "acceptance"),
-        "run an adopted cluster's scenarios, and write the acceptance report",
-        "Run this in a project that `fenceline adopt` or `attach` created. It starts a virtual copy of the cluster\n"
-        "once, and stops if that fails.\n"
-        "It then runs features/acceptance.feature with pytest, repeats failed scenarios on a copy that has the\n"
-        "recommended changes, and writes the report as one HTML file.\n"
-        "With --live, the scenarios run on the real cluster instead, and the report compares them with the latest\n"
-        "rehearsal. Nodes are then switched off and cut off, and services go down.\n"
-        "exit status: 0 every scenario passed and the configuration has no error; 1 a scenario failed or the\n"
-        "configuration has an error; 2 undecided, or the scenarios could not be run.",
+        "run a cluster's scenarios, and write the acceptance report to sign",
+        "Run this in any project. It runs all scenarios of one topology with pytest, and writes the report as one\n"
+        "HTML file: the objectives and what was measured, each requirement (tag @req(ID)) with its evidence, what\n"
+        "was not tested, and the configuration's hashes. Runs of another or a varied cluster are refused.\n"
+        "In an adopted project, failed scenarios are repeated on a copy that has the recommended changes.\n"
+        "With --live, features/acceptance.feature and the scenarios of requirements run on the real cluster instead,\n"
+        "and the report compares them with the rehearsal. Nodes are then switched off and cut off, and services go\n"
+        "down.\n"
+        "exit status: 0 accepted; 1 a scenario failed or the configuration has an error; 2 evidence is missing, or\n"
+        "the scenarios could not be run.",
         is_check=True,
     )
     accept.set_defaults(makes_network=True)
+    accept.add_argument("--topology", metavar="NAME", help="the cluster, if the project's scenarios test several")
     accept.add_argument("--only", metavar="WORDS", help="run only the scenarios that match, as with pytest's -k")
     accept.add_argument("--driver", help="the machine driver (default: auto)")
     accept.add_argument(

@@ -1,6 +1,7 @@
 """The commands ``adopt`` and ``acceptance``.
 
-``adopt`` turns an existing cluster's configuration files into a test project. ``acceptance`` runs its scenarios.
+``adopt`` turns an existing cluster's configuration files into a test project. ``acceptance`` runs the scenarios of
+any project, and writes the report to sign.
 """
 
 from __future__ import annotations
@@ -12,12 +13,13 @@ from dataclasses import replace
 from pathlib import Path
 from typing import TYPE_CHECKING
 
-from fenceline.cli.commands.cluster import log_progress
+from fenceline.cli.commands.cluster import log_progress, provisioned_topology
 from fenceline.core.errors import FencelineError
-from fenceline.core.project import ADOPT_AGAIN
+from fenceline.core.project import ADOPT_AGAIN, current_project
 
 if TYPE_CHECKING:
     from fenceline.config.adopt.adopted_project import Project
+    from fenceline.signoff.subject import Subject
 
 
 def adopt(args: argparse.Namespace) -> int:
@@ -80,37 +82,74 @@ def default_folder(name: str) -> Path:
 
 
 def acceptance(args: argparse.Namespace) -> int:
-    """Run the scenarios of the adopted project in the current folder, and write the report.
+    """Run the current project's scenarios for one cluster, and write the report.
 
     Returns:
-        0 if every scenario passed and the configuration has no error, 1 if not, 2 if that was not decided.
+        0 if the cluster is accepted, 1 if it is not, 2 if that was not decided.
 
     Raises:
-        FencelineError: If the current folder is not an adopted project, or the cluster does not come up.
+        FencelineError: If the project has no such scenarios, the cluster does not come up, or all runs are foreign.
     """
-    from fenceline.config.adopt.acceptance import read_adoption, write_pdf, write_report
-    from fenceline.config.adopt.live_acceptance import print_live_plan, run_live
+    from fenceline.config.adopt.acceptance import read_adoption
+    from fenceline.signoff.live import print_live_plan, run_live
+    from fenceline.signoff.subject import choose_subject
+    from fenceline.signoff.suite import collect_scenarios
 
-    project = Path.cwd()
-    read_adoption(project)
     _check_live_options(args)
+    saved = _saved_runs_folder(args.runs) if args.runs else None
+    project = current_project()
+    adoption = read_adoption(project.root)
+    scenarios = collect_scenarios(project.root)
+    subject = choose_subject(project, scenarios, args.topology, adoption)
     options = ["-k", args.only] if args.only else []
     if args.dry_run:
-        return print_live_plan(project, options, args.include_failed)
-    if args.runs:
-        folder = Path(args.runs)
+        return print_live_plan(subject, options, args.include_failed)
+    if saved:
+        folder = saved
     elif args.live:
         options += [f"--fenceline-abort-probe={args.abort_probe}"] if args.abort_probe else []
         options += ["--fenceline-yes"] if args.yes else []
-        folder = run_live(project, options, args.include_failed)
+        folder = run_live(subject, options, args.include_failed)
     else:
-        folder = _rehearse(project, args, options)
-    acceptance = write_report(project, folder)
-    print(acceptance.summary)
-    print(acceptance.page)
-    if args.pdf:
-        print(write_pdf(acceptance.page))
-    return 0 if acceptance.accepted else 1 if acceptance.is_decided else 2
+        if subject.topology.is_blank:
+            provisioned_topology(str(subject.path))
+            subject = choose_subject(project, scenarios, args.topology, adoption)
+        folder = _rehearse(subject, args, options)
+    return _report(subject, folder, args.pdf)
+
+
+def _saved_runs_folder(name: str) -> Path:
+    from fenceline.signoff.saved_runs import is_run
+
+    folder = Path(name)
+    if not folder.is_dir() or is_run(folder):
+        raise FencelineError(f"--runs: {folder} is no folder of runs: name one such as reports/runs")
+    return folder
+
+
+def _report(subject: Subject, folder: Path, wants_pdf: bool) -> int:
+    """Write the report for the runs in ``folder``, print its first page, and return the exit status."""
+    from fenceline.config.adopt.acceptance import retried_runs
+    from fenceline.core.terminal import one_line
+    from fenceline.signoff.assessment import assess
+    from fenceline.signoff.decision import decide
+    from fenceline.signoff.objectives import objectives
+    from fenceline.signoff.page import write_page, write_pdf
+
+    assessment = assess(subject, folder)
+    decision = decide(assessment)
+    page = write_page(assessment, decision, folder, retried_runs(folder))
+    print(f"{'The real cluster ' if assessment.is_live else ''}{subject.topology.name}: {decision.headline}")
+    measured = [
+        f"{each.service}: {each.name}: {each.status}: {each.measured}; limit: {each.target}"
+        for each in objectives(assessment)
+    ]
+    for line in (*decision.reasons, *measured, *decision.limits):
+        print(f"  {one_line(line)}")
+    print(page)
+    if wants_pdf:
+        print(write_pdf(page))
+    return decision.exit_status
 
 
 def _check_live_options(args: argparse.Namespace) -> None:
@@ -124,23 +163,25 @@ def _check_live_options(args: argparse.Namespace) -> None:
         raise FencelineError("--dry-run, --yes, --include-failed and --abort-probe need --live")
 
 
-def _rehearse(project: Path, args: argparse.Namespace, selection: list[str]) -> Path:
+def _rehearse(subject: Subject, args: argparse.Namespace, selection: list[str]) -> Path:
     """Run the scenarios that the pytest options ``selection`` choose on a virtual copy. Return the report folder."""
-    from fenceline.config.adopt.acceptance import bring_up, create_report_folder, retry_with_changes, run_scenarios
+    from fenceline.config.adopt.acceptance import bring_up, retry_with_changes
     from fenceline.config.source.tools import find_tools
     from fenceline.machines.drivers import needs_network
+    from fenceline.signoff.suite import RUNS, create_report_folder, run_scenarios
 
-    folder = create_report_folder(project)
+    folder = create_report_folder(subject.root)
     options = [f"--fenceline-driver={args.driver}"] if args.driver else []
-    bring_up(project, folder, options)
+    if subject.adoption:
+        bring_up(subject.root, subject.adoption, folder, options)
     # The simulation, the only driver that needs no host network, gets one job per CPU: each run uses one CPU, and
     # its results do not depend on the host's load.
     jobs = args.jobs or (1 if needs_network(args.driver) else len(os.sched_getaffinity(0)))
     options += ["-n", str(jobs), "--dist=worksteal"] if jobs > 1 else []
-    run_scenarios(project, folder, [*options, *selection])
+    run_scenarios(subject.root, subject.scenarios, folder / RUNS, [*options, *selection])
     try:
-        if tools := find_tools():
-            retry_with_changes(project, folder, options, tools)
+        if subject.adoption and (tools := find_tools()):
+            retry_with_changes(subject.root, subject.adoption, folder, options, tools)
     except FencelineError as error:  # The report is still worth having.
         log_progress(error.message)
     return folder

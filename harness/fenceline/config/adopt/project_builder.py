@@ -10,7 +10,7 @@ from typing import Any
 
 import yaml
 
-from fenceline.config.adopt.acceptance import ADOPTION_JSON, BRING_UP_FEATURE, FEATURE
+from fenceline.config.adopt.acceptance import ADOPTION_JSON
 from fenceline.config.adopt.acceptance_feature import bring_up_text, diagnostics_by_scenario, feature_text
 from fenceline.config.adopt.adopted_project import PRIVATE_REPORTS, Project
 from fenceline.config.adopt.adoption_page import HEADINGS, adoption_page
@@ -46,6 +46,7 @@ from fenceline.core.project import CONFIG_FOLDER, INPUT_HASHES, input_hashes
 from fenceline.core.terminal import one_line
 from fenceline.model.probes import unprobed_services
 from fenceline.model.topology import Topology
+from fenceline.signoff.suite import BRING_UP_FEATURE, FEATURE
 from fenceline.stacks.state import ClusterState
 
 #: Alerts and access rights, in the syntax of crm and pcs. They have no part in a failover.
