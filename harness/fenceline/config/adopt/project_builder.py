@@ -22,6 +22,7 @@ from fenceline.config.adopt.pacemaker import adopt_pacemaker
 from fenceline.config.adopt.patroni import adopt_patroni
 from fenceline.config.adopt.project_paths import harmless_name
 from fenceline.config.adopt.running_state import running_diagnostics
+from fenceline.config.adopt.service_cable import service_cable
 from fenceline.config.convert.validation import validate_topology
 from fenceline.config.formats.cib.view import short_name
 from fenceline.config.formats.names import identifier
@@ -111,7 +112,8 @@ def make_project(
 def allow_for_boot(project: Project, boot_s: float) -> None:
     """Give the scenarios of ``project`` deadlines for servers that take up to ``boot_s`` seconds to boot."""
     topology = project.topology.model_copy(update={"boot_time": boot_s})
-    project.files[FEATURE] = feature_text(topology, project.budget, project.diagnostics), 0o644
+    cable = service_cable(project.config, topology)
+    project.files[FEATURE] = feature_text(topology, project.budget, project.diagnostics, cable), 0o644
 
 
 def _adopt(
@@ -199,7 +201,7 @@ def _build_project(
     project.files |= {
         f"topologies/{topology.name}.yaml": (_topology_header(budget) + yaml.safe_dump(raw, sort_keys=False), 0o644),
         BRING_UP_FEATURE: (bring_up_text(topology), 0o644),
-        FEATURE: (feature_text(topology, budget, project.diagnostics), 0o644),
+        FEATURE: (feature_text(topology, budget, project.diagnostics, service_cable(config, topology)), 0o644),
         "adoption.md": (mask(adoption_page(public)), 0o644),
         ADOPTION_JSON: (_adoption_json(public), 0o644),
         f"{PRIVATE_REPORTS}/adoption.md": (mask(adoption_page(project)), 0o600),
