@@ -97,7 +97,6 @@ def test_a_device_that_keeps_failing_fails(switch, tmp_path, parameters, count):
     assert (tmp_path / "input").read_text().count("action=off") == count
 
 
-@pytest.mark.xfail(strict=True, reason="the devices that are read from a CIB lack the fencer's parameters")
 @pytest.mark.parametrize("name", ["stonith-timeout", "fencing-timeout"])
 def test_a_device_of_the_cluster_has_the_clusters_timeouts(name):
     configuration = ET.fromstring(

@@ -290,7 +290,6 @@ def test_the_rejoin_command_runs_once_and_only_on_the_former_primary():
     assert commands == ["export ACTIVE_NODE=node22.example.org; register"] and due(B, B) == []
 
 
-@pytest.mark.xfail(strict=True, reason="a live run counts the remote nodes in the CIB as members")
 def test_a_cluster_with_a_remote_node_is_ready_for_a_live_run():
     stack = Pacemaker(status(nodes='<node name="far" online="true" type="remote"/>'))
     cib, command = configuration(nodes='<node id="far" uname="far" type="remote"/>'), stack.command

@@ -18,7 +18,7 @@ from fenceline.model import booleans
 from fenceline.model.topology import Topology
 from fenceline.stacks.attached import Change, FenceDevice, Site, start_units_script
 from fenceline.stacks.pacemaker import crm_mon, marked_changes
-from fenceline.stacks.pacemaker.fence_devices import enabled_devices, possible_devices, power_levels
+from fenceline.stacks.pacemaker.fence_devices import enabled_devices, member_names, possible_devices, power_levels
 from fenceline.stacks.pacemaker.logs import COROSYNC_LOG, PACEMAKER_LOG
 from fenceline.stacks.pacemaker.marked_changes import MarkedOption
 from fenceline.stacks.pacemaker.settings import settings_of
@@ -97,7 +97,7 @@ class AttachedPacemaker(PacemakerStack):
 
     def read_configuration(self) -> list[str]:
         self._configuration, self._scenario_id = self._query_configuration(), uuid.uuid4().hex[:8]
-        members = sorted(node.get("uname", "") for node in self._configuration.iterfind("nodes/node"))
+        members = sorted(member_names(self._configuration))
         name = self._value("crm_config", "cluster-name") or self._site.cluster_name
         if name != self._site.cluster_name or members != sorted(self._names.values()):
             return [f"these machines are the cluster {name} of {', '.join(members)}: run `fenceline attach` again"]

@@ -18,11 +18,18 @@ _HARMLESS_AGENT = re.compile(
 _BMC_AGENT = re.compile(r"fence_(ipmi|ilo|idrac|drac|imm|redfish|amt|irmc|rsb)")
 #: cibsecret(8) puts this value into the CIB, and the real one into a file on each member.
 _SECRET_VALUE, _SECRETS_FOLDER = "lrm://", "/var/lib/pacemaker/lrm/secrets"
+#: The fencer's own parameters that say how it calls an agent.
+_CALL_PARAMETER = re.compile(r"pcmk_(on|off|reboot|status)_(timeout|retries|action)")
+
+
+def member_names(configuration: ET.Element) -> list[str]:
+    """Return the members. The CIB's nodes also include the remote and guest nodes that have attributes."""
+    return [node.get("uname", "") for node in configuration.iterfind("nodes/node") if node.get("type") != "remote"]
 
 
 def enabled_devices(configuration: ET.Element) -> list[ET.Element]:
     """Return the stonith resources that are neither disabled nor banned from all members."""
-    members = {node.get("uname") for node in configuration.iterfind("nodes/node")}
+    members = set(member_names(configuration))
     devices = []
     for resource in configuration.iterfind("resources/*"):
         for primitive in (each for each in resource.iter("primitive") if each.get("class") == "stonith"):
@@ -61,7 +68,7 @@ def power_levels(configuration: ET.Element, member: str) -> list[list[FenceDevic
     devices = {
         device.name: device
         for primitive in primitives
-        if (device := _device_for(member, primitive, is_only_device=len(primitives) == 1))
+        if (device := _device_for(configuration, member, primitive, is_only_device=len(primitives) == 1))
     }
     all_levels = sorted(configuration.iterfind("fencing-topology/*"), key=lambda level: level.get("index", ""))
     # A level for a pattern or an attribute counts if all its devices are the member's own.
@@ -76,7 +83,9 @@ def power_levels(configuration: ET.Element, member: str) -> list[list[FenceDevic
     return [[devices[name] for name in names] for names in choices if names and devices.keys() >= set(names)]
 
 
-def _device_for(member: str, primitive: ET.Element, is_only_device: bool) -> FenceDevice | None:
+def _device_for(
+    configuration: ET.Element, member: str, primitive: ET.Element, is_only_device: bool
+) -> FenceDevice | None:
     """Return the stonith resource ``primitive`` for ``member``, or None unless it is certainly meant for that."""
     device, agent = primitive.get("id", ""), primitive.get("type", "")
     values = {pair.get("name", ""): pair.get("value", "") for pair in primitive.iterfind("instance_attributes/nvpair")}
@@ -85,7 +94,7 @@ def _device_for(member: str, primitive: ET.Element, is_only_device: bool) -> Fen
         return None
     if _BMC_AGENT.match(agent) and len(hosts) > 1:
         return None
-    return _device(member, device, agent, values)
+    return _device(configuration, member, device, agent, values)
 
 
 def _hosts(values: dict[str, str]) -> list[str]:
@@ -115,7 +124,7 @@ def possible_devices(configuration: ET.Element, member: str) -> list[FenceDevice
         if values.get("pcmk_host_check") in ("none", "status"):  # the lists are not consulted
             hosts = []
         if not hosts or member.lower() in map(str.lower, hosts):
-            devices.append(_device(member, name, agent, values))
+            devices.append(_device(configuration, member, name, agent, values))
     return devices
 
 
@@ -129,7 +138,7 @@ def _values(by_id: dict[str | None, ET.Element], owners: list[ET.Element], tag: 
     return {name: " ".join(dict.fromkeys(each)) for name, each in values.items()}
 
 
-def _device(member: str, device: str, agent: str, values: dict[str, str]) -> FenceDevice:
+def _device(configuration: ET.Element, member: str, device: str, agent: str, values: dict[str, str]) -> FenceDevice:
     plug_parameter = values.get("pcmk_host_argument", "plug")
     if plug_parameter != "none" and not values.keys() & {"plug", "port"}:
         values[plug_parameter] = _plugs(values).get(member, member)
@@ -138,5 +147,9 @@ def _device(member: str, device: str, agent: str, values: dict[str, str]) -> Fen
         for name, value in values.items()
         if re.fullmatch(r"[\w-]+", name) and not name.startswith("pcmk_") and name not in ("action", "delay")
     }
+    parameters |= {name: value for name, value in values.items() if _CALL_PARAMETER.fullmatch(name)}
+    for name in ("stonith-timeout", "fencing-timeout"):  # the second is its name since Pacemaker 3.0.2
+        if (pair := configuration.find(f"crm_config/*/nvpair[@name='{name}']")) is not None:
+            parameters["stonith-timeout"] = pair.get("value", "")
     secrets = [name for name, value in parameters.items() if value == _SECRET_VALUE]
     return FenceDevice(device, agent, parameters, {name: f"{_SECRETS_FOLDER}/{device}/{name}" for name in secrets})
