@@ -81,3 +81,10 @@ def test_included_instances_and_addresses_are_adopted_and_linted(options):
     project = make_project(classify_sources(sources))
     assert list(project.real_addresses.values()) == ["192.168.5.50"]
     assert any("lb2/conf.d/web.conf:3" in diagnostic.locations for diagnostic in project.diagnostics)
+
+
+@pytest.mark.integration
+def test_an_include_without_a_file_is_named_as_not_tested():
+    text = "vrrp_instance web {\n interface eth0\n virtual_ipaddress {\n 10.0.0.9/24\n }\n}\ninclude conf.d/*.conf\n"
+    project = make_project(classify_sources([Source("keepalived.conf", text)]))
+    assert sum("conf.d/*.conf" in entry for entry in project.topology.not_tested) == 1

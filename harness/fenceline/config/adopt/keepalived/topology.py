@@ -8,6 +8,7 @@ from collections.abc import Iterator
 from dataclasses import replace
 from typing import Any
 
+from fenceline.attach.keepalived_syntax import INCLUDE
 from fenceline.config.adopt.adoption import CONFIG, Adoption
 from fenceline.config.adopt.dispositions import Dispositions
 from fenceline.config.adopt.installation import Installation
@@ -352,6 +353,11 @@ class _Builder:
                 ]
         supplied = Supplied(director.file.source, "/etc/keepalived/keepalived.conf", tuple(edits))
         self._installation.supply(supplied, director.name)
+        for line in director.file.source.lines:
+            if include := INCLUDE.match(line):  # the others are expanded
+                text = f"the files that keepalived includes as {include['pattern'].strip()}: none was found"
+                if text not in self._installation.not_tested:
+                    self._installation.not_tested.append(text)
         if director.is_derived:
             location = director.file.source.name
             self._questions.append((location, "What is the other director's file?", "the same, with a lower priority"))
