@@ -126,7 +126,8 @@ def _require_other_effect(topology: Topology, path: str, products: list[Configur
 
 def implied_description(topology: Topology) -> dict[str, Any]:
     """Return, by path, what the files and the software's own settings in the variation change in the description."""
-    node, implied = topology.cluster_nodes[0], {}
+    node = topology.cluster_nodes[0]
+    implied: dict[str, Any] = {}
     supplied = supplied_files(topology)[node]
     files = supplied | topology.variation.files_of(node)
     for product in configurations(topology):

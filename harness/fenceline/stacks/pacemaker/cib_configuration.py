@@ -54,7 +54,7 @@ class CibConfiguration(Configuration):
                 return {f"{section}.{name}": getattr(stack, section).get(name, "")}
         if not self.topology.stack.runs_own_configuration:  # a generated CIB leaves defaults out
             return None
-        return {
+        by_path: dict[str, dict[str, str]] = {
             "stack.quorum.without_quorum": {"properties.no-quorum-policy": stack.quorum.without_quorum},
             "stack.dc_deadtime": {"properties.dc-deadtime": format_duration(stack.dc_deadtime)},
             "stack.start_failure_is_fatal": {"properties.start-failure-is-fatal": _text(stack.start_failure_is_fatal)},
@@ -63,7 +63,8 @@ class CibConfiguration(Configuration):
             "fencing.timeout": {"properties.stonith-timeout": format_duration(fencing.timeout)},
             "fencing.action": {"properties.stonith-action": fencing.action},
             "fencing.priority_delay": {"properties.priority-fencing-delay": format_duration(fencing.priority_delay)},
-        }.get(path)
+        }
+        return by_path.get(path)
 
     def _monitor(self, cib: CibSettings, service: str, index: int) -> dict[str, str] | None:
         entry = self.topology.services[service].group[index]
@@ -123,7 +124,7 @@ class CibConfiguration(Configuration):
             return []
         cib, wanted = CibSettings(files[CIB_FILE]), settings_of(self.topology).ping
         if wanted is None or ping.NAME in cib.resources or f"{_PING}.parameters.host_list" not in settings:
-            return list(map(_command, cib.changes(settings)))
+            return list(map(_command, cib.changes_for(settings)))
         others = {path: value for path, value in settings.items() if path not in (self._ping(cib) or ())}
         monitor = {"interval": format_duration(wanted.monitor), "timeout": format_duration(ping.timeout_s(wanted))}
         clone = _command(changes.add_ping(ping.NAME, ping.parameters(self.topology, wanted), monitor))
@@ -132,7 +133,7 @@ class CibConfiguration(Configuration):
         # A rule would stop the service while no node has reported its connectivity yet.
         first = Command(clone.script, (note, *clone.shown), wanted.dampen + 2 * wanted.monitor)
         rules = (changes.add_location_rule(*rule) for rule in self._ping_rules(cib))
-        return [first, *map(_command, (*rules, *cib.changes(others)))]
+        return [first, *map(_command, (*rules, *cib.changes_for(others)))]
 
 
 def _command(change: changes.Change) -> Command:

@@ -54,7 +54,7 @@ class CibSettings:
         """Return the primitives of the resource ``name``, or none if it is unknown."""
         return list(self.resources[name].iter("primitive")) if name in self.resources else []
 
-    def changes(self, settings: Mapping[str, str]) -> list[changes.Change]:
+    def changes_for(self, settings: Mapping[str, str]) -> list[changes.Change]:
         """Return the commands for those ``settings`` that differ. An empty value removes a setting.
 
         Raises:

@@ -79,7 +79,7 @@ class PatroniConfiguration(Configuration):
         for name, value in dynamic.items():
             # The name of a parameter may have dots.
             keys = name.split(".", 2) if name.startswith(_PARAMETERS) else name.split(".")
-            nested = json.loads(value) if re.fullmatch(r"true|false|0|[1-9][0-9]*", value) else value or None
+            nested: Any = json.loads(value) if re.fullmatch(r"true|false|0|[1-9][0-9]*", value) else value or None
             for key in reversed(keys):
                 nested = {key: nested}
             patch = merged(patch, nested)
@@ -120,7 +120,7 @@ def _watchdog_mode(settings: Mapping[str, str]) -> str:
 
 
 def _with_watchdog_mode(text: str, mode: str) -> str:
-    sections = {key.value: value for key, value in yaml.compose(text, yaml.SafeLoader).value}
+    sections = {key.value: value for key, value in cast(yaml.Node, yaml.compose(text, yaml.SafeLoader)).value}
     if (section := sections.get("watchdog")) is None:
         return f"{text.rstrip()}\nwatchdog:\n  mode: {mode}\n"
     if not (isinstance(section, yaml.MappingNode) and section.value):
