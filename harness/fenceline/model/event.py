@@ -547,7 +547,13 @@ class DrbdConnection(Drbd):
 
 @event_type("drbd.disk")
 class DrbdDisk(Drbd):
-    """``disk``, ``peer_disk`` or ``replication`` changed."""
+    """``disk``, ``peer_disk`` or ``replication`` changed. Each is the worst state of any volume or peer.
+
+    If there are several, ``volumes`` has the disk state of each volume, and ``peers`` the worst of each peer.
+    """
+
+    volumes: Mapping[str, Any] = {}
+    peers: Mapping[str, Any] = {}
 
 
 @event_type("drbd.helper")

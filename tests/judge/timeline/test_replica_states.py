@@ -4,6 +4,8 @@ from __future__ import annotations
 
 import pytest
 
+from fenceline.judge.timeline.replica_states import ReplicaStates
+from fenceline.model.event import Event
 from fenceline.model.impact import Impact
 from fenceline.model.verdict import Verdict
 from tests.judge.logs import Log, ns
@@ -125,3 +127,12 @@ def test_whether_the_other_node_is_required_to_run_the_service(case, build, verd
 
 def test_the_service_is_required_again_once_the_sync_source_is_back():
     assert lost(disk(base(), 10, "Inconsistent"), 399).verdicts() == (FAIL, FAIL)
+
+
+@pytest.mark.parametrize(("outdated", "views"), [(SECOND, {(SECOND, "r0"): "Outdated"}), ("elsewhere", {})])
+def test_an_outdated_third_peer_excuses_no_member(outdated, views):
+    peers = {SECOND: "UpToDate", "elsewhere": "UpToDate", outdated: "Outdated"}
+    data = {"resource": "r0", "disk": "UpToDate", "peer_disk": "Outdated", "replication": "Off", "peers": peers}
+    states = ReplicaStates()
+    states.apply(Event(0, "guest", FIRST, "drbd.disk", data), drbd())
+    assert states.peer_views == views

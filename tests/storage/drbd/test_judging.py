@@ -7,6 +7,7 @@ import pytest
 from fenceline.judge import History
 from fenceline.judge.timeline.records import lost_records
 from fenceline.model.verdict import Verdict
+from fenceline.storage.drbd.watch import DrbdState
 from tests.judge.logs import Log, ns
 from tests.storage.drbd.judging_helpers import FIRST, SECOND, drbd
 
@@ -256,3 +257,20 @@ def test_the_figures_count_lost_records():
 
     run_log = failed_over("A")
     assert judge(run_log.events, run_log.topology).figures["acknowledged_lost"] == {"ledger": 3}
+
+
+@pytest.mark.parametrize(
+    ("changes", "verdict"),
+    [
+        (["0 disk:Outdated", "1 disk:UpToDate"], Verdict.PASS),
+        (["0 disk:Outdated", "1 disk:UpToDate", "0 disk:UpToDate"], Verdict.FAIL),
+        (["0 disk:Diskless", "1 disk:Outdated", "1 disk:UpToDate"], Verdict.FAIL),
+    ],
+    ids=["another volume attaches", "forced", "forced beside a failed volume"],
+)
+def test_each_volume_is_judged_for_a_forced_promotion(changes, verdict):
+    run_log, watcher = log().ready(1), DrbdState({"r0": None})
+    for t, change in enumerate(changes, 5):
+        for kind, data in watcher.feed(f"change device name:r0 volume:{change}"):
+            run_log.add(t, "guest", SECOND, kind, 0.02, **data)
+    assert run_log.end(20).check("no split brain").verdict is verdict

@@ -158,3 +158,78 @@ def test_the_nameless_peer_of_drbd_8_is_a_member():
     for line in FIRST.splitlines():
         state.feed(line)
     assert dict(state.snapshot())["drbd.disk"]["peer_disk"] == "UpToDate"
+
+
+def peer(name: str) -> str:
+    return f"name:r0 peer-node-id:{ord(name[-1])} conn-name:{name}"
+
+
+def healthy(peers=("b",), volumes=(0,), members=("a", "b")) -> DrbdState:
+    state = DrbdState({"r0": None}, members)
+    state.feed("exists resource name:r0 role:Secondary")
+    for volume in volumes:
+        state.feed(f"exists device name:r0 volume:{volume} minor:{volume + 4} disk:UpToDate")
+    for name in peers:
+        state.feed(f"exists connection {peer(name)} connection:Connected role:Secondary")
+        for volume in volumes:
+            state.feed(f"exists peer-device {peer(name)} volume:{volume} replication:Established peer-disk:UpToDate")
+    return state
+
+
+def current(state: DrbdState) -> dict:
+    return {key: value for _, data in state.snapshot() for key, value in data.items()}
+
+
+def test_a_volume_that_recovers_does_not_hide_one_that_has_failed():
+    state = healthy(volumes=(0, 1))
+    state.feed("change device name:r0 volume:1 disk:Inconsistent")
+    state.feed("change device name:r0 volume:0 disk:Diskless")
+    state.feed("change device name:r0 volume:1 disk:UpToDate")
+    state.feed(f"change peer-device {peer('b')} volume:0 peer-disk:Diskless")
+    state.feed(f"change peer-device {peer('b')} volume:1 peer-disk:UpToDate")
+    assert (current(state)["disk"], current(state)["peer_disk"]) == ("Diskless", "Diskless")
+    assert current(state)["volumes"] == {"0": "Diskless", "1": "UpToDate"}
+    state.feed("change device name:r0 volume:0 disk:UpToDate")
+    assert current(state)["disk"] == "UpToDate"
+
+
+@pytest.mark.parametrize("members", [("a", "b", "c"), ("a", "c"), ("a-hb", "b-hb", "c-hb")])
+@pytest.mark.parametrize(
+    ("line", "connection"),
+    [("change connection {} connection:StandAlone", "StandAlone"), ("destroy connection {}", "Unconfigured")],
+)
+def test_a_peer_that_reconnects_does_not_hide_one_that_is_lost(members, line, connection):
+    state = healthy(("b", "c"), members=members)
+    state.feed(line.format(peer("b")))
+    state.feed(f"change connection {peer('c')} connection:Connecting")
+    state.feed(f"change connection {peer('c')} connection:Connected")
+    assert current(state)["connection"] == connection
+
+
+def test_drbd_may_know_a_member_by_another_name():
+    state = healthy(("db02",), members=("db01-hb", "db02-hb"))
+    assert (current(state)["connection"], current(state)["peer_disk"]) == ("Connected", "UpToDate")
+    assert state.feed(f"call helper {peer('db02')} volume:0 helper:split-brain")
+
+
+def test_a_diskless_member_is_no_tie_breaker():
+    state = healthy(("b", "c"), members=("a", "b.example.org", "c"))
+    state.feed(f"change peer-device {peer('b')} volume:0 peer-disk:Diskless peer-client:yes")
+    assert current(state)["peers"] == {"b": "Diskless", "c": "UpToDate"}
+
+
+def test_a_resource_may_come_up_again_with_fewer_volumes():
+    state = healthy(volumes=(0, 1))
+    for line in ("device name:r0 volume:0", "device name:r0 volume:1", "resource name:r0"):
+        state.feed(f"destroy {line}")
+    state.feed("create device name:r0 volume:0 disk:UpToDate")
+    assert current(state)["disk"] == "UpToDate"
+
+
+def test_the_backlog_is_that_of_all_volumes():
+    state = healthy(volumes=(0, 1))
+    state.feed(f"exists statistics {peer('b')} volume:0 out-of-sync:12")
+    state.feed(f"exists statistics {peer('b')} volume:1 out-of-sync:0")
+    assert current(state)["kib"] == 12
+    state.look(" 4: cs:Connected\n oos:0\n 5: cs:Connected\n oos:8\n 6: cs:Connected\n oos:99\n")
+    assert current(state)["kib"] == 8

@@ -10,7 +10,7 @@ from dataclasses import dataclass, field
 
 from fenceline.core.clock import SECOND
 from fenceline.impacts import common_impacts
-from fenceline.model.event import Drbd
+from fenceline.model.event import Drbd, DrbdDisk
 from fenceline.model.impact import Impact
 from fenceline.model.topology import Topology
 
@@ -36,12 +36,13 @@ class ReplicaStates:
     def apply(self, event: Drbd, topology: Topology) -> bool:
         """Apply ``event``, and return whether it changed a state."""
         before = dict(self.disks), dict(self.peer_views)
-        resource, disk, peer_disk = event.resource, event.disk, event.peer_disk
+        resource, disk = event.resource, event.disk
         self.disks[event.node, resource] = disk
         if event.replication != "Off":
             self.peer_views.pop((event.node, resource), None)  # it is connected, so it knows its own state
-        if peer_disk in (_INCONSISTENT, _OUTDATED):
-            self.peer_views |= {(node, resource): peer_disk for node in topology.cluster_nodes if node != event.node}
+        for node in topology.cluster_nodes:
+            if node != event.node and (peer_disk := _reported_disk(event, node)) in (_INCONSISTENT, _OUTDATED):
+                self.peer_views[node, resource] = peer_disk
         return before != (self.disks, self.peer_views)
 
     def ineligibility(self, topology: Topology, impact: Impact, at_ns: int) -> Impact:
@@ -72,3 +73,10 @@ class ReplicaStates:
         """Return whether the replica ``key`` is up, and has a peer from which it can catch up."""
         up = {node for node, resource in self.disks if resource == key[1]} - impact.lost - impact.left
         return key[0] in up and len(up) > 1
+
+
+def _reported_disk(event: Drbd, peer: str) -> str:
+    """Return the state that ``event`` reports for the disk of the member ``peer``, or "" if it may be another's."""
+    if isinstance(event, DrbdDisk) and len(set(event.peers.values())) > 1:
+        return str(event.peers.get(peer, ""))
+    return event.peer_disk

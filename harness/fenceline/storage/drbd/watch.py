@@ -26,12 +26,24 @@ ABSENT = {
     "drbd.connection": {"connection": "Unconfigured", "peer_role": "Unknown"},
     "drbd.disk": {"disk": "Unconfigured", "peer_disk": "DUnknown", "replication": "Off"},
 }
-#: {events2 object: (our event kind, {DRBD's key: our key})}
+#: {events2 object: {DRBD's key: our key}}
 _EVENT_FIELDS = {
-    "resource": ("drbd.role", {"role": "role"}),
-    "connection": ("drbd.connection", {"connection": "connection", "role": "peer_role"}),
-    "device": ("drbd.disk", {"disk": "disk"}),
-    "peer-device": ("drbd.disk", {"peer-disk": "peer_disk", "replication": "replication"}),
+    "resource": {"role": "role"},
+    "connection": {"connection": "connection", "role": "peer_role"},
+    "device": {"disk": "disk"},
+    "peer-device": {"peer-disk": "peer_disk", "replication": "replication"},
+}
+_ABSENT_FIELDS = {key: value for data in ABSENT.values() for key, value in data.items()}
+_DISK_STATES = ("Failed", "Diskless", "*", "Inconsistent", "Outdated", "DUnknown", "Consistent", "UpToDate")
+#: {our key: its values, worst first}. "*" stands for all others. A running resync comes before "Off", because it
+#: explains why a disk becomes UpToDate.
+_WORST_FIRST = {
+    "role": ("*",),
+    "connection": ("StandAlone", "*", "Connected"),
+    "peer_role": ("Primary", "*", "Secondary"),
+    "disk": _DISK_STATES,
+    "peer_disk": _DISK_STATES,
+    "replication": ("SyncTarget", "*", "Off", "Established"),
 }
 
 
@@ -62,29 +74,99 @@ def parse_out_of_sync(text):
     return kib_by_minor
 
 
+def _worst(key, values):
+    """Return the worst of the ``values`` of ``key``, or the value of an unconfigured resource if there are none."""
+    order = _WORST_FIRST[key]
+    return min(values, key=lambda value: order.index(value if value in order else "*"), default=_ABSENT_FIELDS[key])
+
+
+class _Resource:
+    """The state of each connection, each volume, and each volume of each peer of one resource."""
+
+    def __init__(self, members):
+        self._members = {_short_name(member) for member in members or ()}
+        self._objects = {}  # {(events2 object, peer, volume): {our key: value}}
+        self._tie_breakers = set()
+        self.minors = {}  # by volume
+        self.out_of_sync_kib = {}  # by (peer, volume)
+
+    def apply(self, action, subject, fields):
+        """Apply a line of events2. A destroyed object stays as unconfigured, so that the others do not hide it."""
+        peer, volume = _peer(fields), fields.get("volume", "")
+        state = self._objects.setdefault((subject, peer, volume), {})
+        for key, our_key in _EVENT_FIELDS[subject].items():
+            if action == "destroy":
+                state[our_key] = _ABSENT_FIELDS[our_key]
+            elif key in fields:
+                state[our_key] = fields[key]
+        if subject == "device" and "minor" in fields:
+            self.minors[volume] = int(fields["minor"])
+        if fields.get("peer-client") == "yes" and peer not in self._members:
+            self._tie_breakers.add(peer)
+        elif fields.get("peer-client") == "no":
+            self._tie_breakers.discard(peer)
+        if (action, subject) == ("destroy", "resource"):  # it may come up again with other volumes and peers
+            self._objects = {key: each for key, each in self._objects.items() if not _is_absent(each)}
+            self.minors, self.out_of_sync_kib = {}, {}
+
+    def summary(self):
+        """Return {event kind: data}, with the worst value of each key.
+
+        If there are several volumes or peers, ``drbd.disk`` also has the disk state of each.
+        """
+        summary = {kind: {key: self._worst_of(key) for key in keys} for kind, keys in ABSENT.items()}
+        volumes = {volume: disk for _, volume, disk in self._values("disk")}
+        if len(volumes) > 1:
+            summary["drbd.disk"]["volumes"] = volumes
+        peers = {}
+        for peer, _, disk in self._values("peer_disk"):
+            peers[peer] = _worst("peer_disk", [peers.get(peer, disk), disk])
+        if len(peers) > 1:
+            summary["drbd.disk"]["peers"] = peers
+        return summary
+
+    def total_out_of_sync_kib(self):
+        return sum(kib for (peer, _), kib in self.out_of_sync_kib.items() if peer not in self._tie_breakers)
+
+    def _worst_of(self, key):
+        return _worst(key, [value for _, _, value in self._values(key)])
+
+    def _values(self, key):
+        """Yield (peer, volume, value) for each object that has ``key``."""
+        for (_, peer, volume), state in self._objects.items():
+            if key in state and peer not in self._tie_breakers:
+                yield peer, volume, state[key]
+
+
+def _is_absent(state):
+    return all(value == _ABSENT_FIELDS[key] for key, value in state.items())
+
+
 class DrbdState:
     """The state of the resources in ``minors``, {resource: minor}. ``feed`` and ``look`` return changes as (kind,
     data).
 
-    DRBD 9 may have further peers, such as a diskless tie-breaker. Only those among the ``members`` count.
+    A resource is as healthy as its worst volume and its worst peer. DRBD's host names need not be those of the
+    ``members``, so every peer counts. The exception is a tie-breaker: a peer that is diskless by intent and no member.
     """
 
     def __init__(self, minors, members=None):
         self._minors, self._members = minors, members
-        self._known = {}
+        self._resources = {}
         self._oos_kb = {}
         self.lost()
 
     def lost(self):
         """Reset all resources to unconfigured, because the event stream has ended."""
-        self._known = {name: {kind: dict(data) for kind, data in ABSENT.items()} for name in self._minors}
+        self._resources = {name: _Resource(self._members) for name in self._minors}
 
     def snapshot(self):
         """Return the complete state as events."""
-        events = [
-            (kind, {"resource": name, **data}) for name, kinds in self._known.items() for kind, data in kinds.items()
-        ]
+        events = [event for name in self._resources for event in self._events(name)]
         return events + [("drbd.oos", {"resource": name, "kib": kib}) for name, kib in self._oos_kb.items()]
+
+    def _events(self, name):
+        return [(kind, {"resource": name, **data}) for kind, data in self._resources[name].summary().items()]
 
     def feed(self, line):
         """Process a line of events2."""
@@ -93,32 +175,31 @@ class DrbdState:
             return []
         action, subject, fields = event
         name = fields.get("name")
-        peer = _peer(fields)
-        if name not in self._known or (peer and self._members and peer not in self._members):
+        if name not in self._resources:
             return []
+        resource = self._resources[name]
         if subject == "statistics":  # its other fields may be older than the last event
-            return self._set_out_of_sync(name, int(fields["out-of-sync"]))
+            resource.out_of_sync_kib[_peer(fields), fields.get("volume")] = int(fields["out-of-sync"])
+            return self._set_out_of_sync(name, resource.total_out_of_sync_kib())
         if subject == "helper":
             # The status is a wait(2) status, with the exit code in its second byte.
             status = int(fields["status"]) >> 8 & 0xFF if action == "response" else None
             return [("drbd.helper", {"resource": name, "helper": fields.get("helper", ""), "status": status})]
         if subject not in _EVENT_FIELDS:
             return []
-        kind, names = _EVENT_FIELDS[subject]
-        known = self._known[name][kind]
-        before = dict(known)
-        for key, our_key in names.items():
-            if action == "destroy":
-                known[our_key] = ABSENT[kind][our_key]
-            elif key in fields:
-                known[our_key] = fields[key]
-        return [(kind, {"resource": name, **known})] if known != before else []
+        before = self._events(name)
+        resource.apply(action, subject, fields)
+        return [event for event in self._events(name) if event not in before]
 
     def look(self, text):
         """Process the ``text`` of /proc/drbd."""
-        now = parse_out_of_sync(text)
-        counts = ((name, now[minor]) for name, minor in self._minors.items() if minor in now)
-        return [event for name, kib in counts for event in self._set_out_of_sync(name, kib)]
+        now, events = parse_out_of_sync(text), []
+        for name, resource in self._resources.items():
+            minors = resource.minors.values() or [self._minors[name]]
+            counts = [now[minor] for minor in minors if minor in now]
+            if counts:
+                events += self._set_out_of_sync(name, sum(counts))
+        return events
 
     def _set_out_of_sync(self, name, kib):
         before, self._oos_kb[name] = self._oos_kb.get(name), kib
@@ -126,9 +207,13 @@ class DrbdState:
 
 
 def _peer(fields):
-    """Return the host at the other end of an event's connection, or "" for DRBD 8.4, which calls it "peer"."""
-    name = fields.get("conn-name", "peer")
-    return "" if name == "peer" else name.partition(".")[0]
+    """Return the host at the other end of an event's connection, or "" if it has none. DRBD 8.4 calls it "peer"."""
+    return _short_name(fields.get("conn-name", ""))
+
+
+def _short_name(host):
+    """Return ``host`` without its domain. An address stays whole."""
+    return host if re.search(r"\d\.\d+\.\d+\.\d", host) else host.partition(".")[0]
 
 
 class DrbdWatch(threading.Thread):

@@ -8,7 +8,7 @@ from fenceline.core.clock import SECOND
 from fenceline.judge.check_results import Tally
 from fenceline.judge.registry import invariant
 from fenceline.judge.timeline.history import History
-from fenceline.model.event import Drbd, is_split_brain
+from fenceline.model.event import Drbd, DrbdDisk, is_split_brain
 from fenceline.model.verdict import CheckResult, Harm, Verdict
 
 #: The disk states of a replica that cannot be the newest: its resync did not finish, or its peer continued without it.
@@ -53,8 +53,9 @@ def _judge_promotions(history: History, tally: Tally, replica_events: list[Drbd]
 
     This is allowed before the cluster is ready, when the initial primary has to be chosen.
     """
-    for before, event in pairwise(event for event in replica_events if event.kind == "drbd.disk"):
-        is_promotion = before.disk in _STALE and event.disk == "UpToDate" and before.replication == event.replication
+    for before, event in pairwise(event for event in replica_events if isinstance(event, DrbdDisk)):
+        stale_state = _state_before_promotion(before, event)
+        is_promotion = stale_state and before.replication == event.replication
         if not (is_promotion and event.replication == "Off" and history.is_ready and event.t_ns > history.ready_ns):
             continue
         links = [link for link in replica_events if link.connection and link.t_ns <= event.t_ns + _SAME_CHANGE_NS]
@@ -62,6 +63,13 @@ def _judge_promotions(history: History, tally: Tally, replica_events: list[Drbd]
         if all(link.connection != "Connected" for link in nearby):
             reason = (
                 f"{event.node} forced its replica of {event.resource} to UpToDate at {history.at(event.t_ns)}, without "
-                f"its peer, though it was {before.disk} since {history.at(before.t_ns)}"
+                f"its peer, though it was {stale_state} since {history.at(before.t_ns)}"
             )
             tally.fail(event.t_ns, reason, before, event, kind="promoted-stale", nodes=(event.node,))
+
+
+def _state_before_promotion(before: DrbdDisk, after: DrbdDisk) -> str:
+    """Return the stale state that a volume has left for UpToDate between two events, or ""."""
+    changes = [(before.disk, after.disk)]
+    changes += [(before.volumes.get(volume, ""), disk) for volume, disk in after.volumes.items()]
+    return next((str(old) for old, new in changes if old in _STALE and new == "UpToDate"), "")
