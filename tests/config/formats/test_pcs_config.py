@@ -201,3 +201,100 @@ def test_constraints_without_roles():
 def test_truncated_location_does_not_crash():
     _, notes = adopted(source("pcs.txt", OLD.replace("  Resource: fence-a\n    Dis", "  Resource:\n    Dis")))
     assert any("Resource:" in note for note in notes), notes
+
+
+def read_text(text: str):
+    """Return the elements of the output ``text`` of pcs config, and the lines that were not read."""
+    notes = NoteCollector()
+    root, _ = parse_pcs_config(notes, source("c", f"Pacemaker Nodes:\n n1 n2\n{text}"))
+    return list(root.walk()), [note.text.removesuffix(": not read") for note in notes.notes]
+
+
+def attributes_of(elements, tag: str) -> list[dict]:
+    return [element.attributes for element in elements if element.tag == tag]
+
+
+@pytest.mark.parametrize(
+    ("heading", "selector"),
+    [
+        ("Target (node): n2", {"target": "n2"}),
+        ("Target (regexp): n.*", {"target-pattern": "n.*"}),
+        ("Target (regexp): n", {"target-pattern": "n"}),
+        ("Target (attribute): rack=1", {"target-attribute": "rack", "target-value": "1"}),
+        ("Target: n[12]", {"target-pattern": "n[12]"}),
+        ("Target: rack=1", {"target-attribute": "rack", "target-value": "1"}),
+        ("Target (moon): n2", None),
+    ],
+)
+def test_a_fencing_level_stays_with_its_target(heading, selector):
+    elements, unread = read_text(
+        f"Fencing Levels:\n  Target (node): n1\n    Level 1: f1\n  {heading}\n    Level 2: pdu-a pdu-b\n"
+    )
+    second = [{"index": "2", **selector, "devices": "pdu-a,pdu-b"}] if selector else []
+    assert attributes_of(elements, "fencing-level") == [{"index": "1", "target": "n1", "devices": "f1"}, *second]
+    assert bool(unread) is not bool(selector)
+
+
+RULES = """\
+Location Constraints:
+  resource 'web' prefers node 'n1' with score 5 (id: plain)
+  resource 'ip' (id: first)
+    Rules:
+      Rule: score=100
+        Expression: site eq a
+  {heading}
+    resource-discovery=never
+    Rules:
+      Rule (not yet in effect): score=-INFINITY
+        Expression:
+          Date Spec: weekdays=6-7
+"""
+
+
+@pytest.mark.parametrize(
+    ("heading", "subject"),
+    [
+        ("resource pattern 'db.*' (id: second)", {"rsc-pattern": "db.*"}),
+        ("resource pattern '^db:(a)' (id: second)", {"rsc-pattern": "^db:(a)"}),
+        ("Promoted resource 'db' (id: second)", {"rsc": "db", "role": "Promoted"}),
+        ("Resource pattern: db.* (id: second)", {"rsc-pattern": "db.*"}),
+        ("some later kind of heading", None),
+    ],
+)
+def test_a_rule_and_its_options_stay_with_their_heading(heading, subject):
+    elements, unread = read_text(RULES.format(heading=heading))
+    assert attributes_of(elements, "rsc_location") == [
+        {"id": "plain", "rsc": "web", "node": "n1", "score": "5"},
+        {"id": "first", "rsc": "ip"},
+        *([{"id": "second", "resource-discovery": "never", **subject}] if subject else []),
+    ]
+    assert attributes_of(elements, "date_spec") == ([{"weekdays": "6-7"}] if subject else [])
+    assert bool(unread) is not bool(subject)
+
+
+def test_the_role_of_a_location_constraint_is_kept_and_its_lifetime_is_no_rule():
+    elements, unread = read_text(
+        "Location Constraints:\n  Promoted resource 'db' avoids node 'n1' with score INFINITY (id: l)\n"
+        "    Lifetime:\n      Rule: score=INFINITY\n        Expression: date lt 2020-01-01\n"
+    )
+    expected = {"id": "l", "rsc": "db", "role": "Promoted", "node": "n1", "score": "-INFINITY"}
+    assert attributes_of(elements, "rsc_location") == [expected]
+    assert not attributes_of(elements, "rule") and unread[0] == "Lifetime:"
+
+
+def test_a_default_with_a_rule_does_not_apply_to_everything():
+    elements, unread = read_text(
+        "Operations Defaults:\n  Meta Attrs: all\n    timeout=20s\n  Meta Attrs: slow score=10\n    timeout=600s\n"
+        "    Rule: boolean-op=and score=INFINITY\n      Expression: resource ::Filesystem\n"
+    )
+    assert attributes_of(elements, "nvpair") == [{"name": "timeout", "value": "20s"}]
+    assert unread == ["Rule: boolean-op", "Expression: resource ::Filesystem"]
+
+
+def test_the_alerts_and_descriptions_of_pcs_0_12():
+    elements, unread = read_text(
+        "Resources:\n  Resource: r (class=ocf provider=heartbeat type=Dummy)\n    Description: a=b\n"
+        "Alerts:\n  Alert: mail\n    Description: to us\n    Path: /usr/bin/mail.sh\n"
+    )
+    assert attributes_of(elements, "alert") == [{"id": "mail", "path": "/usr/bin/mail.sh"}]
+    assert not unread and not attributes_of(elements, "nvpair")

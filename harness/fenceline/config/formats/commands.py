@@ -9,7 +9,7 @@ import re
 from dataclasses import dataclass
 from textwrap import shorten
 
-from fenceline.config.formats.cib.builder import logical_lines, split_statement
+from fenceline.config.formats.cib.builder import Word, line_of, logical_lines, split_statement
 from fenceline.config.formats.notes import NoteCollector
 from fenceline.config.formats.source import Source
 from fenceline.core.errors import FencelineError
@@ -83,7 +83,10 @@ def read_commands(source: Source, tool: str, notes: NoteCollector) -> list[Comma
         text = comment[1] if (comment := _COMMENT.match(text)) else text
         others = [] if call else _CALL.findall(text)
         changes = [(name, rest) for name, rest in others if re.search(_CHANGES[name], rest)]
-        needs_shell = _SHELL_SYNTAX.search(_LITERAL.sub("", text)) if call else _CONTROL.match(text)
+        # pcs ends the commands that it exports with a semicolon.
+        is_terminated = _LITERAL.sub("_", text).endswith(";")
+        unquoted = _LITERAL.sub("", text.removesuffix(";") if is_terminated else text)
+        needs_shell = _SHELL_SYNTAX.search(unquoted) if call else _CONTROL.match(text)
         if needs_shell or any(name == tool for name, _ in changes):
             raise FencelineError(
                 f"{source.at(line)}: only a shell can tell what this script does: write out each {tool} command, "
@@ -94,7 +97,10 @@ def read_commands(source: Source, tool: str, notes: NoteCollector) -> list[Comma
             notes.note(source.at(line), f"{command}: not read: give the resulting CIB (cibadmin --query)")
         if call:
             try:
-                commands.append(Command(line, tuple(split_statement(source, line, text))))
+                words = split_statement(source, line, text)
             except ValueError:
                 raise FencelineError(f"{source.at(line)}: a quotation mark is not closed") from None
+            if is_terminated and (last := words.pop()) != ";":
+                words.append(Word(last.removesuffix(";"), line_of(last, line)))
+            commands.append(Command(line, tuple(words)))
     return commands

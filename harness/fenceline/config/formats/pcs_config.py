@@ -2,9 +2,10 @@
 
 from __future__ import annotations
 
+import copy
 import re
 import shlex
-from collections.abc import Iterator
+from collections.abc import Iterator, Mapping
 
 from fenceline.config.formats.blocks import Directive
 from fenceline.config.formats.cib.builder import (
@@ -33,14 +34,15 @@ _SET_TAGS = {
 _SECTIONS = re.compile(r"([A-Z][\w ]+):\s*(\S.*)?$")
 _ID = re.compile(r"\s*\((?:id: ?)?([\w.-]+)\)$")
 _WITH_ID = re.compile(r"\(id: ?[^()]*\)")
+_SUBJECT = r"(?:(?P<role>\w+) )?resource(?P<pattern> pattern)? '(?P<rsc>[^']+)'"
+#: The line above the rules of a location constraint, or up to pcs 0.11.4 above all constraints of a resource.
+_LOCATION_HEADS = (re.compile(_SUBJECT), re.compile(r"Resource(?P<pattern> pattern)?: (?P<rsc>\S.*)"))
+_RULE = re.compile(r"Rule(?: \([a-z ]+\))?:")
 #: The formats of pcs 0.9 to 0.11.4, then that of later versions.
 _LOCATIONS = (
     re.compile(r"(?P<how>Enabled|Disabled) on: (?P<node>\S+)(?: \(score:(?P<score>\S+?)\))?"),
     re.compile(r"Node: (?P<node>\S+) \(score:(?P<score>\S+?)\)"),
-    re.compile(
-        r"(?:\w+ )?resource(?P<pattern> pattern)? '(?P<rsc>[^']+)' (?P<how>prefers|avoids) node "
-        r"'(?P<node>[^']+)' with score (?P<score>\S+)"
-    ),
+    re.compile(rf"{_SUBJECT} (?P<how>prefers|avoids) node '(?P<node>[^']+)' with score (?P<score>\S+)"),
 )
 #: ``[ACTION] [resource] A then [ACTION] [resource] B``. A colocation has ``with`` and roles instead.
 _ORDER = re.compile(
@@ -52,7 +54,7 @@ _COLOCATION = re.compile(
     r"(?:(?!resource )(\w+) )?(?:resource )?'?([\w.-]+)'?"
 )
 _TICKET = re.compile(r"(?:(\w+) )?resource '([^']+)' depends on ticket '([^']+)'")
-_ALERT = re.compile(r"Alert: (\S+) \(path=(.*)\)$")
+_ALERT = re.compile(r"Alert: (\S+)(?: \(path=(.*)\))?$")
 #: An option such as ``(score:INFINITY)``.
 _IN_BRACKETS = re.compile(r"\(([\w-]+)[:=] ?([^()]+)\)")
 #: Sections whose lines never get a "not read" note. Only the names under "Pacemaker Nodes" go into the CIB.
@@ -80,7 +82,12 @@ class _Parser:
     def __init__(self) -> None:
         self.builder = CibBuilder()
         self._parents: list[tuple[int, Element]] = []
-        self._section = self._subsection = self._subject = ""
+        self._section = self._subsection = ""
+        #: The attributes that the last heading gives to the location constraints or fencing levels below it.
+        self._subject: dict[str, str] = {}
+        self._subject_indent = 0
+        #: The defaults as they were before the current set, which may turn out to have a rule.
+        self._unconditional_sets: list[Element] = []
         #: The current set constraint, and the element that options on the following lines belong to.
         self._set_constraint: Element | None = None
         self._last: Element | None = None
@@ -95,8 +102,15 @@ class _Parser:
         if re.fullmatch(r"No (alerts|tags|defaults) (defined|set)", text):
             return True
         if section != self._section:
-            self._section, self._last = section, None
+            self._section, self._last, self._subject = section, None, {}
             self._parents.clear()
+            self._unconditional_sets = []
+        if self._parse_in_section(section, line, indent, text):
+            return True
+        self._last = None  # the lines below must not change what precedes this one
+        return False
+
+    def _parse_in_section(self, section: str, line: int, indent: int, text: str) -> bool:
         if section in ("Resources", "Stonith Devices"):
             return self._parse_resource(line, indent, text)
         if section in _SETS:
@@ -113,9 +127,8 @@ class _Parser:
             return self._parse_node(line, text)
         if section == "Tags":
             return self._parse_tag(line, indent, text)
-        if section == "Alerts" and (alert := _ALERT.match(text)):
-            add_element(self.builder.section("alerts"), "alert", line, id=alert[1], path=alert[2])
-            return True
+        if section == "Alerts":
+            return self._parse_alert(line, text)
         nodes = self.builder.section("nodes")
         if section == "Pacemaker Nodes":
             for name in text.split():
@@ -135,8 +148,12 @@ class _Parser:
             self._parents.append((indent, element))
             self._subsection = ""
             return True
+        if _RULE.match(text) or text.startswith("Secret "):
+            self._subsection = ""
         if not self._parents:
             return False
+        if text.startswith("Description:"):
+            return True
         if matched := _SETTINGS.match(text):
             self._parents = [entry for entry in self._parents if entry[0] < indent]
             self._subsection, text = matched[1], matched[2]
@@ -158,47 +175,61 @@ class _Parser:
 
     def _parse_location(self, line: int, indent: int, text: str) -> bool:
         """Parse a line of the location constraints."""
+        if indent <= self._subject_indent or text == "Lifetime:":
+            self._subject, self._rules = {}, []
+        bare = _WITH_ID.sub("", text).rstrip()
         head, _, rest = _ID.sub("", text).partition(":")
         rest = rest.strip()
-        if head == "Resource" or re.fullmatch(r"(\w+ )?resource '[^']+'", head):
-            self._subject = rest or head.partition("'")[2].rstrip("'")
-            self._rules = []
-            return bool(self._subject)
+        if heading := next(filter(None, (pattern.fullmatch(bare) for pattern in _LOCATION_HEADS)), None):
+            self._subject = _location_subject(heading.groupdict()) | dict(_IN_BRACKETS.findall(text[len(bare) :]))
+            self._rules, self._last, self._subject_indent = [], None, indent
+            return True
         if head in ("Enabled on", "Disabled on", "Rules", "Constraint") and (not rest or head == "Constraint"):
             return True
-        if head in ("Rule", "Rule (expired)"):
-            self._rules = [entry for entry in self._rules if entry[0] < indent]
-            parent = (
-                self._rules[-1][1]
-                if self._rules
-                else self.builder.constraint("rsc_location", f"location-{self._subject}", line, rsc=self._subject)
-            )
-            rule = add_element(parent, "rule", line)
-            rule.attributes.update(split_pairs(word for word in _split(rest) if "=" in word))
-            self._rules.append((indent, rule))
+        if _RULE.match(text):
+            return self._parse_rule(line, indent, rest)
+        if head in ("Expression", "Date Spec") and self._rules:
+            if rest:  # otherwise a Date Spec follows
+                prefix = ["date", "date_spec"] if head == "Date Spec" else []
+                add_expression(self._rules[-1][1], [*prefix, *_split(rest)], line)
             return True
-        if head == "Expression" and self._rules:
-            add_expression(self._rules[-1][1], _split(rest), line)
-            return True
-        if self._last is not None and (words := _split(text)) and all("=" in word for word in words):
-            self._last.attributes.update(split_pairs(words))
-            return True
+        if (words := _split(text)) and all("=" in word for word in words):
+            options = self._subject if self._last is None else self._last.attributes
+            if options:
+                options.update(split_pairs(words))
+            return bool(options)
         match = next(filter(None, (pattern.match(text) for pattern in _LOCATIONS)), None)
-        if match is None:
+        fields = match.groupdict() if match else {}
+        subject = _location_subject(fields) if "rsc" in fields else self._subject
+        if not fields or not subject:
             return False
-        fields = match.groupdict()
         score = fields["score"] or "INFINITY"
         is_negative = fields.get("how") in ("Disabled", "avoids") and not score.startswith("-")
-        resource = fields.get("rsc") or self._subject
         self._last = self._constraint(
             "rsc_location",
             line,
             text,
-            f"location-{resource}-{fields['node']}",
-            **{"rsc_pattern" if fields.get("pattern") else "rsc": resource},
+            f"location-{subject.get('rsc', line)}-{fields['node']}",
             node=fields["node"],
             score=f"-{score}" if is_negative else score,
         )
+        self._last.attributes = subject | self._last.attributes
+        return True
+
+    def _parse_rule(self, line: int, indent: int, options: str) -> bool:
+        """Parse the first line of a location constraint's rule. Each outermost rule becomes a constraint."""
+        if not self._subject:
+            return False
+        self._rules = [entry for entry in self._rules if entry[0] < indent]
+        if self._rules:
+            parent = self._rules[-1][1]
+        else:
+            name = self._subject.pop("id", f"location-{self._subject.get('rsc', line)}")
+            parent = self.builder.constraint("rsc_location", name, line)
+            parent.attributes.update(self._subject)
+        rule = add_element(parent, "rule", line)
+        rule.attributes.update(split_pairs(word for word in _split(options) if "=" in word))
+        self._rules.append((indent, rule))
         return True
 
     def _parse_constraint(self, line: int, text: str, tag: str) -> bool:
@@ -309,28 +340,63 @@ class _Parser:
 
     def _parse_level(self, line: int, text: str) -> bool:
         """Parse a fencing level, or the line that names its target."""
-        if match := re.match(r"(?:Target|Node)(?: \(node\))?: (\S+)$", text):
-            self._subject = match[1]
-            return True
+        if match := re.match(r"(?:Target|Node)(?: \((\w+)\))?: (.+)$", text):
+            self._subject = _level_target(match[1], match[2])
+            return bool(self._subject)
         match = re.match(r"Level (\d+)(?: -|:) (.+)$", text)
-        if match:
-            add_element(
-                self.builder.section("fencing-topology"),
-                "fencing-level",
-                line,
-                index=match[1],
-                target=self._subject,
-                devices=",".join(re.split(r"[,\s]+", match[2])),
-            )
-        return match is not None
+        if match is None or not self._subject:
+            self._subject = {}
+            return False
+        devices = ",".join(re.split(r"[,\s]+", match[2]))
+        topology = self.builder.section("fencing-topology")
+        add_element(topology, "fencing-level", line, index=match[1], **self._subject, devices=devices)
+        return True
+
+    def _parse_alert(self, line: int, text: str) -> bool:
+        """Parse an alert. pcs 0.12 prints its path on a later line."""
+        if alert := _ALERT.match(text):
+            self._last = add_element(self.builder.section("alerts"), "alert", line, id=alert[1], path=alert[2])
+        elif text.startswith("Path: ") and self._last is not None:
+            self._last.attributes["path"] = text.removeprefix("Path: ")
+        else:
+            return text.startswith("Description:")
+        return True
 
     def _parse_setting(self, line: int, text: str, section: str, tag: str) -> bool:
-        """Parse a cluster property or a default."""
+        """Parse a cluster property or a default. Defaults that apply only under a rule are left out."""
         text = _WITH_ID.sub("", text).rstrip()  # printed with `--full`
+        parent = self.builder.section(section)
+        if re.match(r"Meta Attr(ibute)?s( \([a-z ]+\))?:", text):
+            self._unconditional_sets = [copy.copy(block) for block in parent.children]
+            return True
+        if _RULE.match(text):  # it follows the values of its set
+            parent.children = self._unconditional_sets
+        if _RULE.match(text) or text.startswith(("Expression:", "Date Spec:", "Duration:")):
+            return False
         name, sign, value = text.partition("=") if "=" in text else text.partition(": ")
-        if sign and name not in ("Meta Attrs", "Meta Attributes"):
-            add_pairs(self.builder.section(section), tag, [(Word(name, line), value.strip('"'))], line)
+        if sign:
+            add_pairs(parent, tag, [(Word(name, line), value.strip('"'))], line)
         return True
+
+
+def _location_subject(fields: Mapping[str, str | None]) -> dict[str, str]:
+    """Return the attributes that say to what a location constraint applies."""
+    attributes = {"rsc-pattern" if fields.get("pattern") else "rsc": fields["rsc"], "role": fields.get("role")}
+    return {name: value for name, value in attributes.items() if value}
+
+
+def _level_target(kind: str | None, target: str) -> dict[str, str]:
+    """Return the attributes that select the nodes of a fencing level. An older pcs prints no ``kind``."""
+    if kind is None:
+        kind = "attribute" if "=" in target else "regexp"
+        if re.fullmatch(r"[\w.:-]+", target):
+            kind = "node"
+    name, _, value = target.partition("=")
+    return {
+        "node": {"target": target},
+        "regexp": {"target-pattern": target},
+        "attribute": {"target-attribute": name, "target-value": value},
+    }.get(kind, {})
 
 
 def _split(text: str) -> list[str]:

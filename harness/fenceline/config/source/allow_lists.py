@@ -52,7 +52,7 @@ _PCS_COMMANDS = {
         "utilization",
         "bundle",
     },
-    "stonith": {"create", "update", "delete", "remove", "meta", "op", "level", "enable", "disable"},
+    "stonith": {"create", "update", "delete", "remove", "meta", "op", "defaults", "level", "enable", "disable"},
     "constraint": {"location", "order", "colocation", "ticket", "rule", "delete", "remove"},
     "property": {"set", "unset"},
     "node": {"attribute", "utilization", "standby", "unstandby", "maintenance", "unmaintenance"},
@@ -63,7 +63,7 @@ _PCS_COMMANDS = {
 #: The allowed options of pcs. The last alternative is a negative score, which also starts with a dash.
 _PCS_OPTION = re.compile(
     r"--(group|before|after|clone|master|promotable|promoted|disabled|no-default-ops|all|monitor|"
-    r"autocorrect|expired|future|force|wait(=\d+\w*)?)|-(\d+|(?i:inf(inity)?))"
+    r"autocorrect|expired|future|force|no-cluster-uuid|wait(=\d+\w*)?)|-(\d+|(?i:inf(inity)?))"
 )
 _PCS_OPTIONS_WITH_VALUE = ("--group", "--before", "--after")
 #: crm(8), "configure": the statements that define an element of the CIB.
@@ -122,6 +122,7 @@ def pcs_rejection_reason(words: Sequence[str], edits_corosync: bool = False) -> 
 
     With ``edits_corosync``, the caller has checked the command, and only its options are checked here.
     """
+    words = [word for word in words if word != "--"]  # a later word with a dash is still checked as an option
     if not edits_corosync and (len(words) < 2 or words[1] not in _PCS_COMMANDS.get(words[0], ())):
         return f"the command {' '.join(words[:2])!r} is not on the allow list"
     for word in words:

@@ -13,23 +13,24 @@ from fenceline.config.formats.notes import NoteCollector
 from fenceline.config.formats.source import Source, SplicedSource
 from fenceline.config.formats.xml_tree import Element
 from fenceline.config.source.allow_lists import pcs_rejection_reason
+from fenceline.config.source.pcs_syntax import for_offline_pcs
 from fenceline.config.source.tool_readers import OFFLINE_NOISE, parse_configuration
 from fenceline.config.source.tools import Tools, ToolsError
 from fenceline.core.errors import FencelineError
 
 #: Commands that edit corosync.conf, and can do so offline.
 _EDITS_COROSYNC = re.compile(r"cluster setup|cluster config update|quorum update|quorum device (add|update|remove)")
-#: Commands that change neither file. ``sbd_settings_from_pcs`` reads those of SBD.
+#: Commands that change neither file, or only a description. ``sbd_settings_from_pcs`` reads those of SBD.
 _CHANGES_NOTHING = re.compile(
     r"(status|config|client|host|pcsd|qdevice|stonith sbd)\b|\S*$|"
+    r"(cib element|resource|stonith) description\b|"
     r"cluster (auth|start|enable|stop|disable|cib|cib-push|destroy|sync|verify|reload|corosync)\b|"
     r"\S+ (show|config|status|list|cleanup|refresh|restart|debug-start|agents|describe|history|ref)( |$)|"
     # Elsewhere the third word may be the name of a resource.
-    r"(constraint (location|order|colocation|ticket)|stonith level|resource (group|(op )?defaults)|quorum device)"
+    r"(constraint (location|order|colocation|ticket)|stonith level|resource group|quorum device|"
+    r"(resource|stonith) (op )?defaults)"
     r"( (show|config|status|list))?$"
 )
-#: Options that mean nothing offline, or that name a file of their own.
-_IGNORED_OPTION = re.compile(r"--(start|enable|wait(=.*)?|full|force|)")
 #: Runs in the sandbox. For each call it records [exit status, output, the ids of new or changed elements].
 _DRIVER = '''\
 """Each call of pcs in a process of its own, forked from one that has it all imported."""
@@ -92,7 +93,7 @@ class PcsCommands:
         self._for_corosync: list[Command] = []
         self._for_cib: list[Command] = []
         for command in read_commands(source, "pcs", notes):
-            command = Command(command.line, _without_ignored_options(command.words))
+            command = Command(command.line, for_offline_pcs(command.words))
             text = " ".join(command.words)
             if _EDITS_COROSYNC.match(text):
                 self._for_corosync.append(command)
@@ -170,7 +171,7 @@ def changed_cib(tools: Tools, cib: str, commands: Iterable[str]) -> str:
         FencelineError: If a command is not an allowed pcs command, or pcs refuses it.
     """
     try:
-        calls = [shlex.split(command)[1:] for command in commands]
+        calls = [for_offline_pcs(shlex.split(command)[1:]) for command in commands]
         if reason := next(filter(None, map(pcs_rejection_reason, calls)), ""):
             raise ToolsError(reason)
         outputs, results = _run_pcs(tools, [["-f", "cib.xml", *words] for words in calls], {"cib.xml": cib})
@@ -198,15 +199,6 @@ def _refusal(output: str) -> str:
         return "its syntax is wrong, or that of another release"
     errors = [line.removeprefix("Error: ") for line in output.splitlines() if line.startswith("Error")]
     return " ".join((errors[0] if errors else OFFLINE_NOISE.sub("", output)).split())[:300]
-
-
-def _without_ignored_options(words: Sequence[str]) -> tuple[str, ...]:
-    """Leave out ``-f FILE`` too: all commands edit one CIB, as if that file were pushed."""
-    return tuple(
-        word
-        for before, word in zip(("", *words), words, strict=False)
-        if "-f" not in (before, word) and not _IGNORED_OPTION.fullmatch(word)
-    )
 
 
 def _lines_of(command: Command, name: str, value: str) -> list[int]:
