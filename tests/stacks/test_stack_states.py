@@ -161,3 +161,28 @@ def test_process_check_needs_kernel_process_events():
 def test_invalid_keepalived_status_is_rejected(text):
     with pytest.raises(ClusterError, match="lb1: no status of keepalived"):
         keepalived.parse("lb1", text)
+
+
+def test_each_kind_of_virtual_server_keeps_its_own_real_servers():
+    """In the formats of ip_vs_info_seq_show in Linux's ip_vs_ctl.c."""
+    text = IPVS + (
+        "UDP  C0A846C8:0050 rr\n  -> C0A84640:0050      Route   1      0          0\n"
+        "SCTP  C0A846C8:0050 rr\n  -> C0A84641:0050      Masq    1      0          0\n"
+        "FWM  0000001A wlc  persistent 360 FFFFFFFF\n  -> C0A84642:0000      Route   1      0          0\n"
+        "TCP  [fd00:0000:0000:0000:0000:0000:0000:00c8]:01BB rr\n"
+        "  -> [fd00:0000:0000:0000:0000:0000:0000:0001]:01BB      Route   1      0          0\n"
+        "  -> [fd00:0000:0000:0000:0000:0000:0000:0002]:01BB      Route   0      0          0\n"
+        "  -> C0A84643:01BB      Tunnel  1      0          0\n"
+    )
+    assert keepalived.parse_ipvs(text) == {
+        "192.168.70.200:80": {"192.168.70.61:80", "192.168.70.62:80"},
+        "UDP 192.168.70.200:80": {"192.168.70.64:80"},
+        "SCTP 192.168.70.200:80": {"192.168.70.65:80"},
+        "FWM 26": {"192.168.70.66:0"},
+        "fd00::c8:443": {"fd00::1:443", "192.168.70.67:443"},
+    }
+
+
+def test_a_damaged_ipvs_table_is_rejected():
+    with pytest.raises(ClusterError, match="lb1: cannot parse /proc/net/ip_vs"):
+        keepalived.parse("lb1", MASTER.replace("C0A8463E", "C0A8"))

@@ -100,7 +100,7 @@ class ObservedCauses(Diagnosis):
 
     def _has_logged(self, node: str, span: Span, programs: tuple[str, ...]) -> bool:
         lines = self.failure.logged("", node, span)
-        return not lines or any(line.source in program for line in lines for program in programs)
+        return not lines or any(line.source.lower() in program.lower() for line in lines for program in programs)
 
 
 def unflushed(node: str, setting: str, ending: str = "lost power") -> Cause:

@@ -34,9 +34,6 @@ class Keepalived(KeepalivedSettings):
 
         return KeepalivedDiagnosis(failure)
 
-    def complete_provisioning(self, topology: TopologyView, sessions: Mapping[str, Any]) -> list[str]:
-        return ["the command line in keepalived's unit: Fenceline replaces it to read the log, and keeps its options"]
-
     def make(
         self,
         topology: TopologyView,

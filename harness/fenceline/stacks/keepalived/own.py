@@ -1,4 +1,4 @@
-"""keepalived with the user's own keepalived.conf. Nothing is added to it, so the VRRP states come from the log."""
+"""keepalived with the user's own keepalived.conf. Nothing is added to it or to its unit."""
 
 from __future__ import annotations
 
@@ -10,27 +10,22 @@ from fenceline.stacks.keepalived import config, status
 from fenceline.stacks.keepalived.stack import KeepalivedStack
 from fenceline.stacks.state import ClusterState, MemberState, ResourceState
 
-#: A drop-in of the user's own has a later name, and so overrides this one.
-_DROP_IN = "/etc/systemd/system/keepalived.service.d/00-fenceline.conf"
-_LOG_TO_FILE = f"""\
-[Service]
-ExecStart=
-ExecStart=/usr/sbin/keepalived --dont-fork --log-console --no-syslog --log-detail $DAEMON_ARGS $KEEPALIVED_OPTIONS
-StandardOutput=append:{config.LOGS[0]}
-StandardError=inherit
-"""
+#: Prints the changes of state in this boot. keepalived logs them to syslog, or with --log-console to its unit's output.
+_STATES_COMMAND = (
+    "journalctl --quiet --boot --output=cat _COMM=keepalived + _SYSTEMD_UNIT=keepalived.service "
+    "+ SYSLOG_IDENTIFIER=Keepalived_vrrp | "
+    r"sed -nE 's/.*\((\S+)\):? [Ee]ntering ([A-Z]+) (STATE|state).*/vrrp \1 \2/p'"
+)
 
 
 class OwnKeepalived(KeepalivedStack):
     """Queries and controls directors whose files come from ``stack.config``, or from ``provision``."""
 
-    _status_command = status.command(
-        rf"sed -nE 's/.*\((\S+)\) [Ee]ntering ([A-Z]+) (STATE|state).*/vrrp \1 \2/p' {config.LOGS[0]}"
-    )
+    logs = ()  # it logs to the journal
+    _status_command = status.command(":")
 
     def seed_member(self, node: str, seed: SeedDisk) -> None:
         """Add to ``seed`` the start of the applications and of keepalived, unless they start by themselves."""
-        seed.add(_DROP_IN, _LOG_TO_FILE)
         if self.topology.stack.provisioned:
             return
         seed.setup.append(config.LOAD_IPVS)
@@ -65,7 +60,10 @@ class OwnKeepalived(KeepalivedStack):
 
     def failover_obstacles(self, state: ClusterState) -> dict[str, str]:
         """Return the services for which every backup director is in FAULT, or lacks the application."""
-        statuses = [self._status(node) for node in self.topology.cluster_nodes]
+        command = status.command(_STATES_COMMAND)
+        statuses = [
+            status.parse(node, self._sessions[node].run(command, within=10).out) for node in self.topology.cluster_nodes
+        ]
         return {
             name: "every backup director is in FAULT, or its application does not listen"
             for name, service in self.topology.services.items()

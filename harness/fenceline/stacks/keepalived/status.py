@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import ipaddress
 from collections.abc import Mapping
 from dataclasses import dataclass
 
@@ -23,17 +24,19 @@ from fenceline.stacks.status_sections import (
 def command(states: str) -> str:
     """Return the command that queries a director. ``states`` prints lines "vrrp INSTANCE STATE"; the last counts.
 
-    It prints "running" or "stopped", "untracked" if keepalived gets no process events, those lines, and then the
-    sections with addresses, IPVS and sockets.
+    It prints "running" or "stopped", those lines, and then the sections with addresses, IPVS and sockets.
     """
     return (
-        "pgrep -x keepalived >/dev/null && echo running || echo stopped; "
-        f"grep -q 'does not support proc events' {LOGS[0]} && echo untracked; {states}; "
+        f"pgrep -x keepalived >/dev/null && echo running || echo stopped; {states}; "
         f"{ADDRESSES_COMMAND}; echo -- ipvs; cat /proc/net/ip_vs 2>/dev/null; {SOCKETS_COMMAND}"
     )
 
 
-COMMAND = command(f"cd {RUN_DIRECTORY} && for f in vrrp-*; do [ -e $f ] && echo vrrp ${{f#vrrp-}} $(cat $f); done")
+#: For a generated director. It also prints "untracked" if keepalived gets no process events.
+COMMAND = command(
+    f"grep -q 'does not support proc events' {LOGS[0]} && echo untracked; "
+    f"cd {RUN_DIRECTORY} && for f in vrrp-*; do [ -e $f ] && echo vrrp ${{f#vrrp-}} $(cat $f); done"
+)
 
 
 @dataclass(frozen=True, slots=True)
@@ -42,7 +45,7 @@ class DirectorStatus:
 
     Attributes:
         vrrp: {instance: its VRRP state}.
-        real_servers: {virtual server: the real servers that get connections}, each as ``address:port``.
+        real_servers: {virtual server: the real servers that get connections}, as ``parse_ipvs`` names them.
         has_process_events: Whether the kernel sends process events to keepalived.
     """
 
@@ -64,37 +67,52 @@ def parse(node: str, text: str) -> DirectorStatus:
     head, sections = split_sections(text)
     if not head or head[0] not in (["running"], ["stopped"]) or set(sections) != {"addresses", "ipvs", "sockets"}:
         raise UnreadableOutput(f"{node}: no status of keepalived", text[:500])
+    try:
+        real_servers = parse_ipvs("\n".join(sections["ipvs"]))
+    except ValueError as error:
+        raise UnreadableOutput(f"{node}: cannot parse /proc/net/ip_vs: {error}", text[:500]) from error
     return DirectorStatus(
         node,
         head[0] == ["running"],
         {line[1]: line[2] for line in head[1:] if len(line) == 3},
         parse_addresses(sections["addresses"]),
-        parse_ipvs("\n".join(sections["ipvs"])),
+        real_servers,
         listening_ports(sections["sockets"]),
         ["untracked"] not in head,
     )
 
 
 def parse_ipvs(text: str) -> dict[str, frozenset[str]]:
-    """Parse /proc/net/ip_vs into {virtual server: its real servers with a weight above 0}, each as ``address:port``."""
+    """Parse /proc/net/ip_vs into {virtual server: its real servers with a weight above 0}.
+
+    A server is ``ADDRESS:PORT``, without brackets for IPv6. Virtual servers of other protocols than TCP are named like
+    ``UDP ADDRESS:PORT``, and those of a firewall mark like ``FWM 7``.
+
+    Raises:
+        ValueError: If an address, port or mark is malformed.
+    """
     pools: dict[str, set[str]] = {}
     current: set[str] | None = None
-    for line in text.splitlines():
-        fields = line.split()
-        if len(fields) >= 3 and fields[0] == "TCP":
-            current = pools.setdefault(_endpoint(fields[1]), set())
-        elif len(fields) >= 4 and fields[0] == "->" and current is not None:
-            # A real server's line is "-> ADDRESS:PORT FORWARDING WEIGHT ...". The column headings look the same.
-            endpoint, weight = fields[1], fields[3]
-            if ":" in endpoint and endpoint != "RemoteAddress:Port" and weight != "0":
-                current.add(_endpoint(endpoint))
+    for fields in map(str.split, text.splitlines()):
+        if len(fields) < 3 or fields[0] in ("IP", "Prot"):  # the version and the column headings
+            continue
+        if fields[0] != "->":
+            current = pools.setdefault(_virtual_server(fields[0], fields[1]), set())
+        elif current is not None and fields[3:4] != ["0"]:  # -> ADDRESS:PORT FORWARDING WEIGHT ...
+            current.add(_endpoint(fields[1]))
     return {server: frozenset(real) for server, real in pools.items()}
 
 
+def _virtual_server(protocol: str, text: str) -> str:
+    if protocol == "FWM":
+        return f"FWM {int(text, 16)}"
+    return _endpoint(text) if protocol == "TCP" else f"{protocol} {_endpoint(text)}"
+
+
 def _endpoint(text: str) -> str:
-    """Convert ``C0A83CC8:0050`` to ``192.168.60.200:80``."""
-    host, port = text.split(":")
-    return f"{'.'.join(str(byte) for byte in bytes.fromhex(host))}:{int(port, 16)}"
+    """Convert ``C0A83CC8:0050`` to ``192.168.60.200:80``, and ``[fd00:0000:...:0001]:0050`` to ``fd00::1:80``."""
+    host, _, port = text.rpartition(":")
+    return f"{ipaddress.ip_address(host.strip('[]') if ':' in host else bytes.fromhex(host))}:{int(port, 16)}"
 
 
 def cluster_state(topology: Topology, statuses: Mapping[str, DirectorStatus], seen_by: str) -> ClusterState:
