@@ -14,6 +14,7 @@ from fenceline.model.documents import parse_foreign_yaml
 #: {setting: (Patroni's default, the least that a topology can describe)} in seconds
 _TIMEOUTS_S = {"ttl": (30, 5), "loop_wait": (10, 1), "retry_timeout": (10, 1)}
 _MAX_TIMEOUT_S = 86400
+_DEFAULT_SAFETY_MARGIN_S = 5.0
 #: A health check that only the primary passes (Patroni's manual, "Health check endpoints").
 _PRIMARY_CHECK = re.compile(
     r"^\s*(option\s+httpchk|http-check\s+send)\b.*\s/(primary|master|leader|read-write)?(\s|$)", re.M
@@ -72,6 +73,22 @@ def is_synchronous(document: dict[str, Any]) -> bool:
     """Return whether ``synchronous_mode`` is on, or is ``quorum``."""
     mode = dynamic_settings(document).get("synchronous_mode")
     return is_on(mode) or str(mode).lower() == "quorum"
+
+
+def watchdog_mode(document: dict[str, Any]) -> str:
+    """Return "required", "automatic" or "off", as ``parse_mode`` in patroni/watchdog/base.py decides."""
+    mode = str(section(document, "watchdog").get("mode", "automatic")).lower()
+    if mode in ("require", "required"):
+        return "required"
+    return "automatic" if mode in ("auto", "automatic") else "off"
+
+
+def safety_margin_s(document: dict[str, Any]) -> float:
+    """Return how long before the leader key expires the watchdog fires. With -1, it fires after half the ``ttl``."""
+    margin, ttl_s = section(document, "watchdog").get("safety_margin"), patroni_timeout_s(document, "ttl")
+    if margin == -1:
+        return ttl_s - ttl_s // 2
+    return float(min(max(margin, 0), _MAX_TIMEOUT_S)) if isinstance(margin, int) else _DEFAULT_SAFETY_MARGIN_S
 
 
 def superuser(document: dict[str, Any]) -> tuple[dict[str, Any], str]:

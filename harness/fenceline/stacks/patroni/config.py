@@ -13,12 +13,18 @@ from fenceline.stacks.patroni.settings import API, API_PORT, CURL, PatroniSettin
 from fenceline.stacks.replicating import member_address
 
 ETCD_PEER_PORT = 2380
-WATCHDOG = "/dev/fenceline/watchdog"
+WATCHDOG = "/dev/watchdog"
 #: Bash code that asks the local Patroni whether it is the primary, without starting another process.
 IS_PRIMARY = f"""\
 exec 3<>/dev/tcp/127.0.0.1/{API_PORT} || exit 1
 printf 'OPTIONS /primary HTTP/1.0\\r\\n\\r\\n' >&3
 read -r -t 1.5 _ status _ <&3 && [ "$status" = 200 ]
+"""
+#: Does for the curl command in its arguments what --fail-with-body does since curl 7.76. Enterprise Linux 8 has 7.61.
+_FAIL_WITH_BODY = """\
+reply=$("$@" -w ' %{http_code}') || exit
+printf %s "${reply% *}"
+[ "${reply##* }" -lt 400 ] || exit 22
 """
 
 
@@ -110,5 +116,9 @@ def _dynamic_configuration(stack: PatroniSettings) -> dict[str, Any]:
 
 
 def api_command(path: str, body: dict[str, Any], method: str = "POST") -> list[str]:
-    """Return the curl command that sends a request to the local member's REST API."""
-    return [*CURL.split(), "-sS", "-m", "50", "--fail-with-body", "-X", method, "-d", json.dumps(body), API + path]
+    """Return the command that sends a request to the local member's REST API, and prints the reply.
+
+    Its exit status is curl's, and 22 if the status of the reply is 400 or above.
+    """
+    request = [*CURL.split(), "-sS", "-m", "50", "-X", method, "-d", json.dumps(body), API + path]
+    return ["sh", "-c", _FAIL_WITH_BODY, "sh", *request]

@@ -74,8 +74,8 @@ class PatroniSettings(ReplicatingStackModel):
 
     @property
     def leader_command(self) -> str | None:
-        """In the user's own cluster, an address need not follow the primary."""
-        return f"{CURL} -fs {API}/primary" if self.provisioned else None
+        """In the user's own cluster, an address need not follow the primary. A standby cluster has a leader too."""
+        return f"{CURL} -fs {API}/leader" if self.provisioned else None
 
     def membership_settings(self, topology: TopologyView) -> dict[str, Any]:
         return {"prefix": self.members_key, "api": self.etcd_api}

@@ -7,7 +7,7 @@ from typing import cast
 
 from fenceline.core.errors import ClusterError, CommandIgnored, MachineError, Timeout
 from fenceline.guest.seed import SeedDisk
-from fenceline.stacks.patroni import config, status
+from fenceline.stacks.patroni import config, status, watchdog
 from fenceline.stacks.patroni.settings import LOG, PatroniSettings
 from fenceline.stacks.replicating import MemberStatus, ReplicatingStack
 
@@ -20,11 +20,6 @@ _SWITCHOVER_TIMEOUT_S = 60.0
 _STILL_AT_WORK = "Switchover status unknown"
 _GAVE_UP = "Switchover failed"
 _CHOSE_ANOTHER = " instead of "
-#: These guests run no udev. Without a rule of the user's, Patroni cannot open the watchdog, as on a real machine.
-_APPLY_WATCHDOG_RULE = (
-    "if grep -qsE '^[^#]*watchdog.*(postgres|666)' /etc/udev/rules.d/*.rules /usr/lib/udev/rules.d/*.rules; "
-    "then chown postgres /dev/watchdog*; fi"
-)
 
 
 class PatroniStack(ReplicatingStack):
@@ -35,19 +30,14 @@ class PatroniStack(ReplicatingStack):
 
     def seed_member(self, node: str, seed: SeedDisk) -> None:
         """Add to ``seed`` what makes ``node`` a member that starts etcd and Patroni at every boot."""
+        if not self.topology.has_cloud_image(node):
+            seed.setup += watchdog.BOOT_COMMANDS
         if self.topology.stack.provisioned:
-            seed.setup += [] if self.topology.has_cloud_image(node) else [_APPLY_WATCHDOG_RULE]
             return
         seed.add("/etc/default/etcd", config.etcd_environment(self.topology, node))
         seed.add("/etc/patroni/config.yml", config.patroni_yml(self.topology, node))
-        seed.add("/etc/udev/rules.d/61-watchdog.rules", 'KERNEL=="watchdog*", OWNER="postgres"\n')
-        seed.setup += [
-            # On UML the first watchdog is UML's own, which resets nothing. Use the last one, which is softdog.
-            "modprobe softdog; mkdir -p /dev/fenceline; "
-            f"for w in /dev/watchdog[0-9]*; do ln -sfn $w {config.WATCHDOG}; done",
-            _APPLY_WATCHDOG_RULE,
-        ]
         seed.first_boot += [
+            watchdog.ADD_RULE,
             "install -d -o postgres -g postgres /var/log/patroni",
             "install -d -o etcd -g etcd -m 700 /var/lib/etcd/fenceline",
         ]
