@@ -4,6 +4,7 @@ import json
 
 import pytest
 
+from fenceline.config.adopt.patroni import _stack
 from fenceline.config.formats.patroni import is_synchronous, safety_margin_s, watchdog_mode
 from fenceline.stacks.patroni import status
 
@@ -97,3 +98,8 @@ def test_the_synchronous_mode_may_be_quoted(mode, expected):
 def test_the_watchdog_is_read_as_patroni_reads_it(watchdog, mode, margin_s):
     document = {"watchdog": watchdog}
     assert (watchdog_mode(document), safety_margin_s(document)) == (mode, margin_s)
+
+
+@pytest.mark.xfail(strict=True, reason="the description does not use watchdog_mode and safety_margin_s yet")
+def test_an_adopted_patroni_has_a_watchdog_by_default():
+    assert _stack({"scope": "s"})["watchdog"] == "automatic"

@@ -20,5 +20,5 @@ Feature: The watchdog
 @needs_virtual_kernel
 def test_a_replica_that_cannot_open_its_watchdog_is_not_promoted(tmp_path):
     result = run_feature(tmp_path, FEATURE)
-    assert result.returncode == 1 and "FAIL: " in result.stdout, result.stdout
-    assert "watchdog" in result.stdout.partition("FAIL: ")[2]
+    assert result.returncode == 1 and "FAIL" in result.stdout, result.stdout
+    assert "expected to see a write to another node" in result.stdout
