@@ -21,4 +21,4 @@ Feature: The watchdog
 def test_a_replica_that_cannot_open_its_watchdog_is_not_promoted(tmp_path):
     result = run_feature(tmp_path, FEATURE)
     assert result.returncode == 1 and "FAIL" in result.stdout, result.stdout
-    assert "expected to see a write to another node" in result.stdout
+    assert "expected to see a write to another node" in " ".join(result.stdout.split())
