@@ -24,7 +24,7 @@ class KeepalivedStack(SessionStack):
     """Configures, queries and controls keepalived directors over SSH."""
 
     name = "keepalived"
-    logs = config.LOGS
+    logs: tuple[str, ...] = config.LOGS
     _status_command = status.COMMAND
 
     def __init__(
