@@ -11,6 +11,7 @@ from pathlib import Path
 
 import pytest
 
+from fenceline.core.errors import HostError
 from fenceline.machines.kinds import DRIVERS
 from fenceline.model.daemon import DAEMON_KINDS
 from fenceline.model.stack import STACKS, StackModel, stacks_with
@@ -363,6 +364,7 @@ def test_every_file_allowed_to_name_an_application_still_does():
 
 
 DAEMON_PLUGIN = """
+from fenceline.core.errors import HostError
 from fenceline.model.daemon import DAEMON_KINDS, DaemonKind
 
 class Grinder(DaemonKind):
@@ -407,3 +409,12 @@ def test_a_plugin_can_add_an_application(tmp_path):
         True,
         True,
     ]
+
+
+def test_a_stack_with_a_part_of_a_protocol_is_refused_instead_of_ignored():
+    class Partial(StackModel):
+        def stopped_without(self, topology, pinged):
+            return frozenset()
+
+    with pytest.raises(HostError, match="add ping_loss_timeout_s"):
+        Partial(kind="partial")

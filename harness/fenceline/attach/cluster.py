@@ -34,7 +34,7 @@ from fenceline.cluster.cluster import Cluster
 from fenceline.cluster.health import health_problems, state_problems
 from fenceline.cluster.log_markers import prove_logs
 from fenceline.core.clock import HOST_CLOCK
-from fenceline.core.errors import ClusterError, FencelineError, Timeout
+from fenceline.core.errors import ClusterError, FencelineError, HostError, Timeout
 from fenceline.core.progress import Progress
 from fenceline.core.terminal import one_line
 from fenceline.core.wait import poll_until
@@ -42,6 +42,7 @@ from fenceline.faults.background import stop_workers
 from fenceline.faults.cluster_handle import Backend
 from fenceline.journal.journal import open_journal
 from fenceline.model.event import BystanderOff, InitialState
+from fenceline.model.stack_protocols import Attachable
 from fenceline.model.topology import Topology
 from fenceline.observe.append_client import AppendClient
 from fenceline.observe.loop import ObserverLoop
@@ -100,6 +101,8 @@ class AttachedCluster(Cluster):
                 if (daemon := service.daemon) and (start := settings.services[name].start)
             },
         )
+        if not isinstance(topology.stack, Attachable):
+            raise HostError(f"Fenceline cannot attach to a {topology.stack.kind} cluster")
         self.attached_stack: AttachedStack = topology.stack.attach(topology, self._sessions, self._is_reachable, site)
         self.stack = self.attached_stack
         self.backend = Backend(

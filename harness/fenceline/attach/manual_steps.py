@@ -16,6 +16,7 @@ from fenceline.core.clock import Flag, Task
 from fenceline.core.errors import FencelineError
 from fenceline.core.terminal import one_line
 from fenceline.model.event import Event, ManualStep
+from fenceline.model.stack_protocols import resource_manager
 from fenceline.model.topology import Topology
 from fenceline.observe.log import EventLog
 from fenceline.stacks.state import ClusterState
@@ -90,7 +91,7 @@ class Rejoiner:
             (service, node, owners[service])
             for service, node in sorted(self._owners)
             if state.quorate and owners.get(service, node) != node and node in joined - promoted
-            if owners[service] in promoted or not self._topology.stack.follows_promoted_clone(service)
+            if owners[service] in promoted or not resource_manager(self._topology.stack).follows_promoted_clone(service)
         ]
 
     def run(self, service: str, former: str, owner: str) -> None:

@@ -9,6 +9,7 @@ from fenceline.core.clock import Task
 from fenceline.core.errors import FencelineError
 from fenceline.core.terminal import one_line
 from fenceline.model.event import AgentStart, Event, Leader, LoggedLine, PoweredOff, PoweredOn
+from fenceline.model.stack_protocols import StartsCold
 
 
 class ColdStart:
@@ -23,7 +24,8 @@ class ColdStart:
 
     def start(self) -> None:
         """Watch the event log, if the stack has such a command."""
-        if self._cluster.topology.stack.cold_start_command:
+        stack = self._cluster.topology.stack
+        if isinstance(stack, StartsCold) and stack.cold_start_command:
             self._cluster.log.listeners.append(self._on_event)
 
     def stop(self) -> None:

@@ -13,6 +13,7 @@ from typing import Any
 from fenceline.core.errors import FencelineError, StartFailed
 from fenceline.core.terminal import one_line
 from fenceline.model.event import Decision, Event
+from fenceline.model.stack_protocols import clears_failures, resource_manager
 from fenceline.model.topology import Topology
 
 #: A resource that fails this often on one node during the first start is restarted in a loop.
@@ -92,10 +93,10 @@ def _candidates(topology: Topology, resource: str) -> tuple[tuple[str, ...], flo
     """Return the nodes that may run ``resource``, and how many starts must fail on each before it is given up."""
     stack = topology.stack
     for name, service in topology.services.items():
-        if any(stack.resource_of(topology, name, member) == resource for member in service.group):
-            return topology.preferred_nodes(name), stack.start_attempts(topology, name)
+        if any(resource_manager(stack).resource_of(topology, name, member) == resource for member in service.group):
+            return topology.preferred_nodes(name), resource_manager(stack).start_attempts(topology, name)
     is_retried = not stack.runs_own_configuration and any(
-        stack.clears_failures(topology, name) for name in topology.services
+        clears_failures(stack, topology, name) for name in topology.services
     )
     return topology.cluster_nodes, 2 if is_retried else 1
 

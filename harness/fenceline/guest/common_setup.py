@@ -20,6 +20,7 @@ from fenceline.guest.seed import SeedDisk
 from fenceline.guest.ssh import KeyPair
 from fenceline.model.addressing import address, device, ipv6_commands, mac
 from fenceline.model.service import Daemon, Service
+from fenceline.model.stack_protocols import ConfiguresMembership
 from fenceline.model.topology import Topology
 from fenceline.model.virtual_machines import is_virtual_machine
 
@@ -229,7 +230,9 @@ def agent_settings(topology: Topology, node: str) -> dict:
             "kind": topology.stack.kind,
             "self": node,
             "nodes": list(topology.cluster_nodes),
-            **topology.stack.membership_settings(topology),
+            **(
+                topology.stack.membership_settings(topology) if isinstance(topology.stack, ConfiguresMembership) else {}
+            ),
         }
         if is_member and topology.stack.membership is not None
         else None,

@@ -27,6 +27,7 @@ from fenceline.impacts.common_impacts import (
 from fenceline.model.addressing import ping_address
 from fenceline.model.impact import ANY_NODE, Impact, Link
 from fenceline.model.stack import STACKS
+from fenceline.model.stack_protocols import pinged_hosts
 from fenceline.model.storage import storage_kinds_in
 from fenceline.model.totem import Totem
 
@@ -86,7 +87,7 @@ def packets_lost(
 
 def _pings_unreliable(topology: Topology, network: str) -> Impact:
     """Return the impact of losing some pings in ``network``: services may move to a node that has lost none."""
-    addresses = filter(None, (ping_address(topology, host) for host in topology.stack.pinged))
+    addresses = filter(None, (ping_address(topology, host) for host in pinged_hosts(topology.stack)))
     is_pinged = any(address in topology.networks[network].subnet for address in addresses)
     return Impact(disturbed=frozenset(topology.services if is_pinged else ()))
 

@@ -16,6 +16,7 @@ from fenceline.impacts import common_impacts
 from fenceline.model.fencing import SBD
 from fenceline.model.impact import Impact, Link
 from fenceline.model.stack import NO_QUORUM
+from fenceline.model.stack_protocols import moved_with, resource_manager
 from fenceline.model.storage import storage_kinds_in
 from fenceline.model.topology import Topology
 
@@ -298,7 +299,9 @@ def affects_service(
     unavailable = impact.unavailable
     is_node_affected = node in unavailable | impact.victims | set(victims) or (service, node) in impact.ineligible_for
     may_be_displaced = (
-        topology.stack.displaces_services and not in_place and not unavailable.isdisjoint(topology.service_nodes)
+        resource_manager(topology.stack).displaces_services
+        and not in_place
+        and not unavailable.isdisjoint(topology.service_nodes)
     )
     if is_node_affected or may_be_displaced or host in unavailable:
         return True
@@ -326,7 +329,7 @@ def coupled_services(topology: Topology, service: str) -> frozenset[str]:
             name: {
                 *settings.after,
                 *settings.colocated_with,
-                *topology.stack.moved_with(topology, name),
+                *moved_with(topology.stack, topology, name),
                 *(
                     other
                     for other, other_settings in topology.services.items()
@@ -341,7 +344,11 @@ def coupled_services(topology: Topology, service: str) -> frozenset[str]:
 def is_independent(topology: Topology, name: str) -> bool:
     """Return whether the service ``name`` runs on one node, and no other service affects its placement."""
     is_tied = apart_services(topology, name) or coupled_services(topology, name) != {name}
-    return topology.services[name].active == "one" and not topology.stack.displaces_services and not is_tied
+    return (
+        topology.services[name].active == "one"
+        and not resource_manager(topology.stack).displaces_services
+        and not is_tied
+    )
 
 
 def apart_services(topology: Topology, service: str) -> list[str]:

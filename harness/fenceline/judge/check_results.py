@@ -13,6 +13,7 @@ from fenceline.judge.timeline.host_load import NEGLIGIBLE_S, host_delay_s, starv
 from fenceline.judge.timeline.intervals import IntervalSet, Key, Span, to_ns
 from fenceline.judge.timeline.resources import describe_start
 from fenceline.model.event import Event, HostWait, RecordsRead
+from fenceline.model.stack_protocols import resource_manager
 from fenceline.model.verdict import CheckResult, ExemptionUse, Problem, Verdict
 
 MAX_EVIDENCE = 12
@@ -204,7 +205,7 @@ class Tally:
 
         Each of the others is UNKNOWN if the cluster was ready, because it was running then unless it is kept stopped.
         """
-        if history.is_ready and not history.topology.stack.kept_stopped:
+        if history.is_ready and not resource_manager(history.topology.stack).kept_stopped:
             for key in (key for key in keys if not history.held(key)):
                 self.add(Verdict.UNKNOWN, history.ready_ns, f"no node reported that it {describe_start(key)}")
         return ", ".join(str(key[1]) for key in keys if history.held(key))

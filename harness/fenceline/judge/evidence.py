@@ -40,6 +40,7 @@ from fenceline.model.event import (
     is_self_shutdown,
 )
 from fenceline.model.probes import describe_probe
+from fenceline.model.stack_protocols import resource_manager
 from fenceline.model.topology import Topology
 from fenceline.model.verdict import CheckResult, Verdict
 
@@ -249,7 +250,7 @@ def _widened(intervals: Iterable[Interval]) -> IntervalSet:
 def _judge_computing(history: History, tally: Tally) -> None:
     """Report computing that virtual time left out, if an operation could have timed out or a budget passed in it."""
     topology, advice = history.topology, "use a driver in real time"
-    timeout_s = min([topology.stack.shortest_timeout_s(topology), *_unit_timeouts_s(topology)])
+    timeout_s = min([resource_manager(topology.stack).shortest_timeout_s(topology), *_unit_timeouts_s(topology)])
     for each in computations(history):
         if each.seconds > timeout_s / 2:
             reason = (

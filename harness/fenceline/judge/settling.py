@@ -50,6 +50,7 @@ from fenceline.model.event import (
     View,
 )
 from fenceline.model.impact import Impact
+from fenceline.model.stack_protocols import resource_manager
 from fenceline.model.topology import Topology
 from fenceline.model.verdict import Incident
 
@@ -218,7 +219,7 @@ def _faults(history: History) -> Iterator[Wait]:
             continue
         timeouts_s = [stack.detection_s + topology.fencing.max_delay_s]
         if record.span.end_ns == FOREVER or record.begin.fault == COMMAND:
-            timeouts_s += [stack.monitor_s(topology, name) for name in topology.services]
+            timeouts_s += [resource_manager(stack).monitor_s(topology, name) for name in topology.services]
             if impact.unreachable_remotes:
                 timeouts_s.append(stack.remote_timeout_s)
         due_ns = since_ns + to_ns(max(timeouts_s) + impact.io_timeout_s + FIRST_ACTION_S)
@@ -307,7 +308,7 @@ def _expiring_failures(history: History) -> Iterator[Wait]:
     topology, now_ns = history.topology, history.log_end_ns
     cleanups_ns = [cleanup.t_ns for cleanup in history.events_of("cleanup", "healing")]
     for name in topology.services:
-        timeout_s = topology.stack.failure_timeout_s(topology, name)
+        timeout_s = resource_manager(topology.stack).failure_timeout_s(topology, name)
         owner = owner_at(history, name, now_ns)
         if not (owner and 0 < to_ns(timeout_s) <= _LONGEST_NS):  # the final cleanup stands in for a longer one
             continue

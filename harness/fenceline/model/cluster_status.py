@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Any
 
+from fenceline.model.stack_protocols import resource_manager
 from fenceline.model.topology import Topology
 
 #: The states of a member that is present but not doing its work.
@@ -39,7 +40,7 @@ def status_problems(topology: Topology, status: Mapping[str, Any]) -> list[str]:
 
 def classified_problems(topology: Topology, status: Mapping[str, Any]) -> list[tuple[str, str]]:
     """Return (kind, message) for each of the ``status_problems``."""
-    kept_down = topology.stack.kept_stopped
+    kept_down = resource_manager(topology.stack).kept_stopped
     members, resources = status["members"], status["resources"]
     online = {member["name"] for member in members if member["online"]}
     problems = []
@@ -81,5 +82,5 @@ def unmanaged_problems(topology: Topology, status: Mapping[str, Any]) -> list[st
     return [
         f"{resource['name']} is not managed"
         for resource in status["resources"]
-        if not resource["managed"] and resource["name"] not in topology.stack.kept_stopped
+        if not resource["managed"] and resource["name"] not in resource_manager(topology.stack).kept_stopped
     ]

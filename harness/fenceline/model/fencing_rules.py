@@ -190,13 +190,13 @@ def _watchdog_only_problems(topology: TopologyFields) -> Iterable[str]:
 def _sbd_timeout_problems(topology: TopologyFields) -> list[str]:
     fencing, sbd, stack = topology.fencing, topology.fencing.required_sbd, topology.stack
     problems: list[str] = []
-    if stack.quorum.policy == "qdevice" and sbd.watchdog_timeout < stack.quorum_device_s:
+    if stack.quorum.policy == "qdevice" and sbd.watchdog_timeout < stack.quorum.sync_timeout:
         problems.append(
             Mistake(
                 "watchdog-below-quorum-device",
                 f"fencing.sbd.watchdog_timeout: {sbd.watchdog_timeout:g} s is less than the quorum device may take "
-                f"to decide, {stack.quorum_device_s:g} s: sbd would not trust it; use "
-                f"{math.ceil(stack.quorum_device_s):g}s or more",
+                f"to decide, {stack.quorum.sync_timeout:g} s: sbd would not trust it; use "
+                f"{math.ceil(stack.quorum.sync_timeout):g}s or more",
             )
         )
     for field in ("watchdog_timeout", "message_wait", "delay_start"):

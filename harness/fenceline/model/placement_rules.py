@@ -7,6 +7,7 @@ from itertools import combinations, product
 from typing import TYPE_CHECKING
 
 from fenceline.model.stack import stacks_with
+from fenceline.model.stack_protocols import resource_manager
 
 if TYPE_CHECKING:
     from fenceline.model.declared_daemons import AgentResource
@@ -69,7 +70,7 @@ def _conflict_problems(topology: TopologyFields) -> list[str]:
     for (first_name, first), (second_name, second) in combinations(topology.services.items(), 2):
         if _may_share_node(topology, first_name, second_name):
             for first_daemon, second_daemon in product(first.daemons, second.daemons):
-                if second_daemon.port in topology.stack.ports_on_every_member:
+                if second_daemon.port in resource_manager(topology.stack).ports_on_every_member:
                     continue  # both services use the same instance
                 problems += _daemon_conflicts(
                     f"services.{second_name}.group.{second.group.index(second_daemon)}",

@@ -9,7 +9,7 @@ A service's preferred nodes and its failback are set once, in its failover domai
 
 from __future__ import annotations
 
-from collections.abc import Callable, Collection, Mapping
+from collections.abc import Callable, Mapping
 from pathlib import Path
 from typing import TYPE_CHECKING, Annotated, Any, ClassVar, Literal, Self
 
@@ -18,6 +18,8 @@ from pydantic import Field
 from fenceline.core.errors import HostError
 from fenceline.core.registry import Registry, stale_checkout
 from fenceline.model.log_format import LogFormat
+from fenceline.model.stack_protocols import missing_members
+from fenceline.model.stack_timing import StackTiming
 from fenceline.model.strict import Name, NodeName, SingleLine, Strict
 from fenceline.model.topology_view import TopologyView
 from fenceline.model.units import Duration, MillisecondSetting
@@ -114,11 +116,12 @@ OwnFiles = Annotated[
 ]
 
 
-class StackModel(Strict):
+class StackModel(StackTiming):
     """The ``stack`` section of a topology.
 
     Each kind adds its own timing fields, and has ``quorum`` either as a field or as a property that returns
-    ``NO_QUORUM``.
+    ``NO_QUORUM``. It must define ``problems``, ``make`` and the first two timeouts of ``StackTiming``. All else is
+    optional: see ``fenceline.model.stack_protocols`` and ``fenceline.model.configuration``.
     """
 
     kind: str
@@ -223,15 +226,9 @@ class StackModel(Strict):
         def token(self) -> float:
             """Corosync's token timeout in seconds. Only a stack with ``on_corosync`` has it."""
 
-    @property
-    def max_fencing_attempts(self) -> float:
-        """After how many failed attempts the stack stops trying to fence a node. It may be infinite."""
-        return 10
-
-    @property
-    def packets_port(self) -> int | None:
-        """The port of the heartbeat traffic, if the topology chooses it."""
-        return None
+    def model_post_init(self, context: Any, /) -> None:
+        if missing := missing_members(type(self)):
+            raise HostError(f"the stack {self.kind} has only a part of a protocol: add {', '.join(missing)}")
 
     @property
     def runs_own_configuration(self) -> bool:
@@ -252,38 +249,6 @@ class StackModel(Strict):
         return None
 
     @property
-    def cold_start_command(self) -> str | None:
-        """A shell command for every member, without which the cluster does not form after all of them were off."""
-        return None
-
-    def membership_settings(self, topology: TopologyView) -> dict[str, Any]:
-        """Return further keys for the ``config`` of the ``membership`` program."""
-        return {}
-
-    def follows_promoted_clone(self, service: str) -> bool:
-        """Return whether the user's own configuration ties ``service`` to the promoted instance of a clone."""
-        return False
-
-    def avoided_by(self, service: str) -> frozenset[str]:
-        """Return the services whose node ``service`` leaves if it can, according to the user's configuration."""
-        return frozenset()
-
-    @property
-    def ports_on_every_member(self) -> frozenset[int]:
-        """The ports of the applications that the user's configuration runs on every member."""
-        return frozenset()
-
-    @property
-    def kept_stopped(self) -> frozenset[str]:
-        """Resources and members that the user's configuration keeps stopped or in standby. They are not awaited."""
-        return frozenset()
-
-    @property
-    def handover_s(self) -> float:
-        """Seconds for which two nodes may both have an address while it moves."""
-        return 0.0
-
-    @property
     def failback_s(self) -> float | None:
         """Seconds that a service with ``failback`` deliberately waits before it returns to its preferred node.
 
@@ -291,59 +256,9 @@ class StackModel(Strict):
         """
         return None if self.runs_own_configuration else 0.0
 
-    @property
-    def quorum_device_s(self) -> float:
-        """Seconds that members wait for the quorum device during a membership change, or 0 without a device."""
-        return 0.0
-
-    @property
-    def pinged(self) -> tuple[str, ...]:
-        """The machines that the members ping to check their connectivity."""
-        return ()
-
-    def stopped_without(self, topology: TopologyView, pinged: Collection[str]) -> frozenset[str]:
-        """Return the services that must stop if no member reaches any of the ping nodes ``pinged``."""
-        return frozenset()
-
-    @property
-    def ping_loss_timeout_s(self) -> float:
-        """Seconds for which all ping nodes may be unreachable before the cluster must react."""
-        return 0.0
-
     def for_members(self, count: int) -> Self:
         """Return these settings with the defaults that depend on the number of members."""
         return self
-
-    @property
-    def member_timeout_s(self) -> float:
-        """Seconds that a member may be silent before the others declare it dead."""
-        raise NotImplementedError
-
-    @property
-    def takeover_timeout_s(self) -> float:
-        """Seconds that the active node may be silent before another may take over."""
-        return self.member_timeout_s
-
-    @property
-    def safe_pause_s(self) -> float:
-        """Seconds for which the active node may pause even if its next heartbeat was just due."""
-        return self.takeover_timeout_s / 2
-
-    @property
-    def notice_s(self) -> float:
-        """Seconds until the others agree that a silent member is gone, or until a failed health check takes effect."""
-        raise NotImplementedError
-
-    @property
-    def detection_s(self) -> float:
-        """Seconds until the others agree that a silent member is gone. Unlike ``notice_s``, this need not cover
-        health checks."""
-        return self.notice_s
-
-    @property
-    def forming_s(self) -> float | None:
-        """The longest time to form a new membership, in seconds. None if the stack has no membership."""
-        return None
 
     def heartbeat_networks(self, topology: TopologyView) -> tuple[str, ...]:
         """Return the networks that carry the members' heartbeats."""
@@ -357,57 +272,6 @@ class StackModel(Strict):
         """Return the systemd units of the cluster software on every member, in start order."""
         return self.base_units
 
-    def moved_with(self, topology: TopologyView, service: str) -> tuple[str, ...]:
-        """Return the services that the stack moves together with ``service``, beyond the topology's constraints."""
-        return ()
-
-    def resource_of(self, topology: TopologyView, service: str, resource: Any) -> str | None:
-        """Return the name that ``start_log`` and ``stop_log`` use for a resource of ``service``, or None."""
-        return None
-
-    def shortest_timeout_s(self, topology: TopologyView) -> float:
-        """Return the least time in seconds after which the stack gives up an operation on a service."""
-        return self.action_timeout_s / 2
-
-    def timeouts_s(self, topology: TopologyView) -> tuple[float, ...]:
-        """Return the timeouts in seconds at which the stack's reaction to a fault changes."""
-        return self.member_timeout_s, self.notice_s
-
-    def with_timeout(self, timeout_s: float) -> dict[str, float]:
-        """Return the fields, in seconds, with which a silent member is given up after ``timeout_s``, for ``tune``.
-
-        The result is empty if the software's manual does not allow that time, or the fields are not known.
-        """
-        return {}
-
-    def monitor_s(self, topology: TopologyView, service: str) -> float:
-        """Return the longest time in seconds that the stack's monitoring takes to notice a failure of ``service``."""
-        return self.notice_s
-
-    def placement_s(self, topology: TopologyView, service: str) -> float:
-        """Return the seconds after a member's return or a repair within which the stack may move ``service`` back."""
-        # A former primary comes back as a replica.
-        return 0.0 if topology.is_replicated(service) else self.notice_s
-
-    def clears_failures(self, topology: TopologyView, service: str) -> bool:
-        """Return whether a node on which ``service`` failed becomes eligible again without a manual cleanup."""
-        return False
-
-    def failure_timeout_s(self, topology: TopologyView, service: str) -> float:
-        """Return the seconds after which the stack forgets a failure of ``service``, or 0 if it has no such timer."""
-        return 0.0
-
-    def start_attempts(self, topology: TopologyView, service: str) -> float:
-        """Return how many starts of ``service`` must fail on a node before no later one can be expected to succeed."""
-        # If failures expire, the first start may have come before the storage was ready.
-        return 2 if self.clears_failures(topology, service) else 1
-
-    @property
-    def displaces_services(self) -> bool:
-        """Whether the loss of a node may move services on other nodes, to free capacity for the lost node's
-        services."""
-        return False
-
     def problems(self, topology: TopologyView) -> list[str]:
         """Return what the stack does not support in ``topology``. Each line starts with the path to the field."""
         raise NotImplementedError
@@ -415,19 +279,6 @@ class StackModel(Strict):
     def diagnosis(self, failure: Any) -> Any:
         """Return a ``fenceline.diagnosis.base.Diagnosis`` of the ``failure`` of a run, or None."""
         return None
-
-    @classmethod
-    def live_settings(cls, session: Any, document: Mapping[str, Any]) -> str:
-        """Return the settings that a provisioned member reports in place of those in its file ``document``, or ""."""
-        return ""
-
-    def complete_provisioning(self, topology: TopologyView, sessions: Mapping[str, Any]) -> list[str]:
-        """Add what the observers need to the running cluster that the topology's ``provision`` has built.
-
-        Returns:
-            An entry of ``not_tested`` for each change of its behaviour, including those that the seed makes later.
-        """
-        return []
 
     def make(
         self,
@@ -438,16 +289,6 @@ class StackModel(Strict):
     ) -> Any:
         """Return the running stack. See ``fenceline.stacks.base.make_stack``."""
         raise NotImplementedError
-
-    def attach(
-        self, topology: TopologyView, sessions: Mapping[str, Any], is_reachable: Callable[[str], bool], site: Any
-    ) -> Any:
-        """Return the stack of an existing cluster. See ``fenceline.stacks.attached``.
-
-        Raises:
-            HostError: If that is not supported.
-        """
-        raise HostError(f"Fenceline cannot attach to a {self.kind} cluster")
 
 
 #: The model of each kind of cluster software, by kind.

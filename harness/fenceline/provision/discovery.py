@@ -33,6 +33,7 @@ from fenceline.model.provision_cache import RunningUnit
 from fenceline.model.reconfiguration import configurations
 from fenceline.model.setting_paths import merged
 from fenceline.model.stack import STACKS
+from fenceline.model.stack_protocols import HasLiveSettings
 from fenceline.model.storage import storage_kinds_in
 from fenceline.model.supplied_files import KEPT_FILES
 from fenceline.model.topology import Topology
@@ -121,9 +122,8 @@ def _discover(cluster: ProvisionedCluster, progress: Progress) -> Discovery:
     for text in services.warnings:
         progress(f"warning: {text}")
     topology = TopologyFields.model_validate(merged(machines | description, {"nodes": machines["nodes"]}))
-    progress(f"found {topology.stack.kind} with {', '.join(topology.services)}; preparing it for the observers")
-    added = topology.stack.complete_provisioning(topology, {node: cluster.session(node) for node in blank.nodes})
-    description["not_tested"] = [one_line(text) for text in (*services.not_tested, *added)]
+    progress(f"found {topology.stack.kind} with {', '.join(topology.services)}")
+    description["not_tested"] = [one_line(text) for text in services.not_tested]
     kept = {CIB: files[CIB]} if CIB in files else {}
     kept[KEPT_FILES] = json.dumps({node: _variable_files(topology, member) for node, member in members().items()})
     return Discovery(description, project.budget, kept, services.guarantees, services.password)
@@ -166,7 +166,7 @@ def _patroni_file(cluster: ProvisionedCluster, member: Member) -> str:
     Those in the file count only at the first start. ``patronictl edit-config`` changes them afterwards.
     """
     document = parse_patroni(Source("patroni.yml", member.session.run(_PRINT_PATRONI_FILE).out))
-    read = partial(STACKS["patroni"].live_settings, member.session, document)
+    read = partial(cast(HasLiveSettings, STACKS["patroni"]).live_settings, member.session, document)
     cluster.poll(lambda: bool(read()), _SETTLE_TIMEOUT_S, "Patroni's API", interval_s=1.0)
     settings = parse_patroni(Source("Patroni's API", read()))
     return yaml.safe_dump(document | {"bootstrap": section(document, "bootstrap") | {"dcs": settings}}, sort_keys=False)

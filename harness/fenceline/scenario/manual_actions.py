@@ -10,6 +10,7 @@ from fenceline.judge.timeline.fault_records import COMMAND
 from fenceline.judge.timeline.history import History
 from fenceline.model.event import FaultBegin, FaultConfirmed, FaultHealed, FaultInjected
 from fenceline.model.impact import Impact
+from fenceline.model.stack_protocols import pinged_hosts
 from fenceline.model.topology import Topology
 from fenceline.observe.log import EventLog
 
@@ -24,7 +25,7 @@ def manual_action(log: EventLog, topology: Topology, node: str, command: str) ->
     A command on a client machine is no fault. It may only interrupt the services that are probed through that machine.
     """
     now_ns = log.clock.now_ns()
-    if node in topology.nodes_with("client") and node not in topology.stack.pinged:
+    if node in topology.nodes_with("client") and node not in pinged_hosts(topology.stack):
         is_alone = False
         disturbed = [name for name, each in topology.services.items() if each.client and each.client.node == node]
     else:

@@ -118,7 +118,7 @@ def test_quorum_device_settings():
     )
     device = parsed(corosync_conf(topology))["quorum"]["device"]
     assert (device["timeout"], device["sync_timeout"], device["net"]["connect_timeout"]) == ("5000", "9000", "1000")
-    assert device["net"]["tie_breaker"] == "2" and topology.stack.quorum_device_s == 9.0
+    assert device["net"]["tie_breaker"] == "2" and topology.stack.quorum.sync_timeout == 9.0
     assert device["heuristics"] == {
         "mode": "on",
         "interval": "20000",

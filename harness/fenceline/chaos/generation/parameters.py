@@ -28,6 +28,7 @@ from fenceline.faults.parameters import (
     types_of,
 )
 from fenceline.model.fencing import SBD
+from fenceline.model.stack_protocols import resource_manager
 from fenceline.model.storage import storage_kinds_in
 from fenceline.model.topology import Topology
 
@@ -44,7 +45,7 @@ _SHARE_OTHER_TARGET = 0.2
 def timeouts_s(topology: Topology, service: str) -> list[float]:
     """Return the timeouts of the stack, of its monitoring of ``service``, of fencing and of storage, in seconds."""
     stack, fencing = topology.stack, topology.fencing
-    timeouts = [*stack.timeouts_s(topology), stack.monitor_s(topology, service)]
+    timeouts = [*stack.timeouts_s(topology), resource_manager(stack).monitor_s(topology, service)]
     timeouts += [kind.io_timeout_s(topology) for kind in storage_kinds_in(topology)]
     timeouts += [fencing.timeout] if fencing.method != "none" else []
     timeouts += [fencing.required_sbd.watchdog_timeout] if SBD in fencing.devices else []

@@ -8,6 +8,7 @@ import re
 from collections.abc import Mapping, Sequence
 
 from fenceline.core.errors import FencelineError
+from fenceline.model.stack_protocols import fields_for_timeout
 from fenceline.model.storage import storage_kinds_in
 from fenceline.model.topology import Topology
 from fenceline.model.units import format_duration, parse_duration
@@ -47,7 +48,7 @@ def by_timeout(topology: Topology, with_storage: bool) -> dict[Settings, float]:
     kinds = storage_kinds_in(topology) if with_storage else ()
     candidates: dict[Settings, float] = {}
     for timeout_s in _TIMEOUTS_S:
-        values_s = {f"stack.{name}": value for name, value in topology.stack.with_timeout(timeout_s).items()}
+        values_s = {f"stack.{name}": value for name, value in fields_for_timeout(topology.stack, timeout_s).items()}
         if not values_s:
             continue
         for kind in kinds:
@@ -90,7 +91,11 @@ def _around(topology: Topology, path: str, present_s: float) -> list[float]:
 
 def _is_nameable(topology: Topology, path: str) -> bool:
     match = _NAMEABLE.fullmatch(path)
-    return match is not None and match["field"] in (None, *topology.stack.with_timeout(60), *topology.stack.tunable)
+    return match is not None and match["field"] in (
+        None,
+        *fields_for_timeout(topology.stack, 60),
+        *topology.stack.tunable,
+    )
 
 
 def _changes(topology: Topology, values_s: Mapping[str, float]) -> Settings:

@@ -25,6 +25,7 @@ from fenceline.core.project import Project, current_project
 from fenceline.machines.drivers import repeatable_driver
 from fenceline.model.described_settings import only_describes
 from fenceline.model.load import name_for_schedules
+from fenceline.model.stack_protocols import fields_for_timeout
 from fenceline.model.topology import Topology
 
 #: The file that marks a folder of runs in real time as useless.
@@ -65,7 +66,7 @@ def tune(args: argparse.Namespace) -> int:
 def _tuning(args: argparse.Namespace, project: Project) -> Tuning:
     """Return the tuning that ``args`` ask for. Every mistake in them is reported here, before anything runs."""
     topology = provisioned_topology(args.topology)
-    if not args.vary and not topology.stack.with_timeout(60):
+    if not args.vary and not fields_for_timeout(topology.stack, 60):
         raise TuningError(f"the timeouts of the stack {topology.stack.kind} are not known: name some with --vary")
     if args.driver == repeatable_driver():
         raise TuningError(f"--driver {args.driver}: name the driver of the check in real time, or leave it out")

@@ -15,6 +15,7 @@ from fenceline.config.adopt.service_cable import ServiceCable
 from fenceline.faults.compatibility import incompatibility
 from fenceline.faults.storage.vanished_disk import DiskVanishes
 from fenceline.model.fencing import IPMI, SBD
+from fenceline.model.stack_protocols import resource_manager
 from fenceline.model.topology import Topology
 from fenceline.storage.drbd.resources import network as replication_network
 
@@ -119,7 +120,7 @@ def _bond_losses(topology: Topology, answers: str) -> Iterator[Scenario]:
 
 def _disk_losses(topology: Topology, name: str, answers: str) -> Iterator[Scenario]:
     # A node may answer from its cache until a monitor reads the disk.
-    wait = f"When {math.ceil(topology.stack.monitor_s(topology, name)) or _notice_s(topology)} seconds pass"
+    wait = f"When {math.ceil(resource_manager(topology.stack).monitor_s(topology, name)) or _notice_s(topology)} seconds pass"
     for resource in _drbd_resources(topology, name):
         steps = (f'When the disk of "{resource}" on the active node fails', wait, answers)
         yield Scenario("disk", f"The active node loses its disk of {resource}", steps)

@@ -18,6 +18,7 @@ from fenceline.guest.ping import parse_ping, ping_command
 from fenceline.machines.network.packets import Drop, Packets
 from fenceline.model.addressing import CLIENT_NAME, ping_address
 from fenceline.model.impact import Impact
+from fenceline.model.stack_protocols import NeedsPingReplies, pinged_hosts
 from fenceline.stacks.attached import AttachedStack
 
 if TYPE_CHECKING:
@@ -224,14 +225,16 @@ class PingLost(BridgeRule):
     def impact(self, topology: Topology) -> Impact:
         # All members lose the ping node equally, so none is preferred. A location rule may still exclude them all,
         # but that is the configuration's choice: the nodes could serve, so the downtime counts.
+        if not isinstance(topology.stack, NeedsPingReplies):
+            return Impact()
         return Impact(disturbed=topology.stack.stopped_without(topology, {self.pinged}))
 
     def chaos_exclusion(self, topology: Topology) -> str | None:
-        return None if self.pinged in topology.stack.pinged else "the members do not ping that machine"
+        return None if self.pinged in pinged_hosts(topology.stack) else "the members do not ping that machine"
 
     def tolerated_s(self, topology: Topology) -> float:
         """Return the seconds for which the stack tolerates a missing ping node."""
-        return topology.stack.ping_loss_timeout_s
+        return topology.stack.ping_loss_timeout_s if isinstance(topology.stack, NeedsPingReplies) else 0.0
 
     def inject(self, cluster: ClusterHandle) -> None:
         cluster.fabric.drop_packets(self._table, [Drop(Packets("ping", to=self._address(cluster)))])

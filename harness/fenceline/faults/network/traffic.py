@@ -17,6 +17,7 @@ from fenceline.faults.step_text import StepText
 from fenceline.impacts import common_impacts, packet_impacts
 from fenceline.machines.network.packets import Packets, Shaping
 from fenceline.model.impact import Impact
+from fenceline.model.stack_protocols import ChoosesPort
 
 if TYPE_CHECKING:
     from fenceline.faults.cluster_handle import ClusterHandle, Effect
@@ -198,7 +199,7 @@ class PacketDrop(DropsPackets, OnCluster):
 
     def _packet_filter(self, topology: Topology) -> Packets:
         stack = topology.stack
-        if self.kind == stack.packets and stack.packets_port is not None:
+        if self.kind == stack.packets and isinstance(stack, ChoosesPort):
             return replace(PACKET_FILTERS[self.kind], ports=((stack.packets_port, stack.packets_port),))
         return PACKET_FILTERS[self.kind]
 

@@ -22,6 +22,7 @@ from fenceline.judge.timeline.operations import fencing_attempts
 from fenceline.judge.timeline.resources import all_resource_keys
 from fenceline.judge.timeline.views import was_member
 from fenceline.model.event import Power, View, is_self_shutdown
+from fenceline.model.stack_protocols import resource_manager
 from fenceline.model.verdict import ExemptionUse
 
 FROZEN_FILE_SYSTEM = Exemption(
@@ -128,7 +129,7 @@ def _has_given_up(history: History, node: str, failing: IntervalSet, span: Span)
 
     The attempt that was under way when the last fault ended may still fail.
     """
-    attempts = history.topology.stack.max_fencing_attempts
+    attempts = resource_manager(history.topology.stack).max_fencing_attempts
     is_long = failing.seconds > max(attempts, 10) * _ATTEMPT_S
     if not failing or not (is_long or _failed_attempts(history, node, failing) >= attempts):
         return False

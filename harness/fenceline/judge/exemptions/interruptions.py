@@ -29,6 +29,7 @@ from fenceline.judge.timeline.ownership import (
     stop_begun_ns,
 )
 from fenceline.model.event import FaultHealed, Recovery, Resumed, View
+from fenceline.model.stack_protocols import clears_failures, resource_manager
 from fenceline.model.verdict import ExemptionUse
 
 MACHINE_STOPPED = Exemption(
@@ -136,7 +137,7 @@ def _resumed_beside_successor(history: History, interruption: Interruption) -> b
 
 def _follows_cleanup(history: History, interruption: Interruption) -> bool:
     is_brief_restart = interruption.is_in_place and interruption.span.length_ns <= _CLEANUP_RESTART_NS
-    if not (is_brief_restart and history.topology.stack.follows_promoted_clone(interruption.service)):
+    if not (is_brief_restart and resource_manager(history.topology.stack).follows_promoted_clone(interruption.service)):
         return False
     return any(
         interruption.start_ns in Span(recovery.cleanup_start_ns, recovery.cleanup_end_ns + _CLEANUP_REACTION_NS)
@@ -197,7 +198,7 @@ def _stopped_dependencies(history: History, interruption: Interruption) -> Itera
 def _displacing_services(history: History, interruption: Interruption) -> Iterator[str]:
     topology, node = history.topology, interruption.old_owner
     soon = Span(interruption.start_ns, interruption.start_ns + to_ns(topology.stack.action_timeout_s))
-    for name in sorted(topology.stack.avoided_by(interruption.service) & topology.services.keys()):
+    for name in sorted(resource_manager(topology.stack).avoided_by(interruption.service) & topology.services.keys()):
         if any(held.possible.touches(soon) for held in resource_intervals(history, name, node)):
             yield name
     for name in apart_services(topology, interruption.service):
@@ -295,4 +296,4 @@ def _forgotten_failure_ns(history: History, interruption: Interruption, node: st
         and before.start_ns < interruption.start_ns
         and not any(cause.is_move_to(name, before.new_owner) for cause in causes.active_at(before.start_ns))
     )
-    return max(failures, default=None) if history.topology.stack.clears_failures(history.topology, name) else None
+    return max(failures, default=None) if clears_failures(history.topology.stack, history.topology, name) else None

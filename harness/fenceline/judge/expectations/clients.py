@@ -38,6 +38,7 @@ from fenceline.model.event import (
     is_baseline,
 )
 from fenceline.model.impact import Impact
+from fenceline.model.stack_protocols import clears_failures
 from fenceline.model.verdict import Harm, Outage
 
 #: Errors that start like this are timeouts, which count as a pause. All others are real errors.
@@ -347,7 +348,7 @@ def _failback_end_ns(history: History, window: Expectation, service: str) -> int
     harmful = (each for each in fault_records(history) if each.impact != Impact() and not each.begin.once)
     is_lasting = (each.span.end_ns > window.t_ns for each in harmful)
     is_left_alone = recovery and not (recovery.switched_on or history.of(FaultBegin, during=later) or any(is_lasting))
-    expires = history.topology.stack.clears_failures(history.topology, service)
+    expires = clears_failures(history.topology.stack, history.topology, service)
     return history.log_end_ns if window.seconds is None and is_left_alone and expires else window.t_ns
 
 

@@ -17,6 +17,7 @@ from fenceline.judge.timeline.node_states import BASELINE_NS
 from fenceline.judge.timeline.ownership import Interruption, interruptions, resource_intervals
 from fenceline.judge.timeline.resources import describe_start, resource_keys
 from fenceline.model.event import View
+from fenceline.model.stack_protocols import moved_with
 from fenceline.model.topology import Topology
 from fenceline.model.verdict import CheckResult, Verdict
 
@@ -46,7 +47,7 @@ def placement(history: History) -> CheckResult:
     """
     tally, topology, judged = Tally("placement", manual_changes(history)), history.topology, []
     for name, service in topology.services.items():
-        peers = topology.stack.moved_with(topology, name) if topology.stack.moves_addresses_only else ()
+        peers = moved_with(topology.stack, topology, name) if topology.stack.moves_addresses_only else ()
         for relation, others, judge in (
             ("after", service.after, _judge_order),
             ("apart from", service.apart_from, _judge_apart),

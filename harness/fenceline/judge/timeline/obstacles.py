@@ -16,6 +16,7 @@ from fenceline.judge.timeline.ownership import interruptions_during, last_holder
 from fenceline.judge.timeline.resource_actions import may_be_among, resource_actions, resource_names
 from fenceline.model.event import Status
 from fenceline.model.stack import NO_QUORUM
+from fenceline.model.stack_protocols import resource_manager
 
 #: Around the end of a fencing, the time in which a service answers again that has only been blocked by it.
 _THAW_BEFORE_NS, _THAW_AFTER_NS = to_ns(1.0), to_ns(10.0)
@@ -122,7 +123,7 @@ def unmanaged_times(history: History, service: str | None = None) -> IntervalSet
 def _is_unmanaged(history: History, status: Status, service: str) -> bool:
     names = resource_names(history.topology, [service])
     for resource in status.resources:
-        if resource["managed"] or resource["name"] in history.topology.stack.kept_stopped:
+        if resource["managed"] or resource["name"] in resource_manager(history.topology.stack).kept_stopped:
             continue
         if may_be_among(resource["name"], names) and not resource.get("agent", "").startswith("stonith"):
             return True

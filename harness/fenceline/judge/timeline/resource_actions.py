@@ -8,13 +8,14 @@ from fenceline.judge.timeline.history import History
 from fenceline.judge.timeline.intervals import Edge, Key, Span, to_ns
 from fenceline.judge.timeline.resources import resource_key
 from fenceline.model.event import ResourceAction
+from fenceline.model.stack_protocols import resource_manager
 from fenceline.model.topology import Topology
 
 
 def resource_names(topology: Topology, services: Iterable[str], key: Key | None = None) -> set[str | None]:
     """Return the stack's names for the resources of ``services``, or those with ``key``. None is an unknown name."""
     return {
-        topology.stack.resource_of(topology, name, resource)
+        resource_manager(topology.stack).resource_of(topology, name, resource)
         for name in services
         for resource in topology.services[name].group
         if key in (None, resource_key(resource))

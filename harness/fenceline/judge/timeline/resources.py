@@ -6,6 +6,7 @@ from collections import Counter
 from typing import cast
 
 from fenceline.judge.timeline.intervals import Key
+from fenceline.model.stack_protocols import resource_manager
 from fenceline.model.storage import storage_kinds_in
 from fenceline.model.topology import Resource, Service, Topology
 
@@ -70,7 +71,7 @@ def ownership_keys(topology: Topology, service: str) -> list[Key]:
 
 def keys_on_every_member(topology: Topology) -> set[Key]:
     """Return the keys of the applications that run on every member, whichever node owns their service."""
-    return {("listen", port) for port in topology.stack.ports_on_every_member} | {
+    return {("listen", port) for port in resource_manager(topology.stack).ports_on_every_member} | {
         ("listen", daemon.port)
         for service in topology.services.values()
         for daemon in service.daemons

@@ -13,6 +13,7 @@ from fenceline.impacts.common_impacts import MONITOR_TIMEOUT_S
 from fenceline.model.declared_daemons import Options
 from fenceline.model.log_format import LogFormat
 from fenceline.model.stack import Quorum, StackModel
+from fenceline.model.stack_protocols import DEFAULT_FENCING_ATTEMPTS, usual_start_attempts
 from fenceline.model.storage import storage_kinds_in
 from fenceline.model.strict import Name, NodeName, SingleLine, Strict
 from fenceline.model.topology_view import TopologyView
@@ -223,10 +224,6 @@ class PacemakerSettings(StackModel):
         return self.model_copy(update={"token": round(self.token + _TOKEN_COEFFICIENT_S * max(0, count - 2), 3)})
 
     @property
-    def quorum_device_s(self) -> float:
-        return self.quorum.sync_timeout if self.quorum.policy == "qdevice" else 0.0
-
-    @property
     def pinged(self) -> tuple[str, ...]:
         return () if self.ping is None else self.ping.hosts
 
@@ -295,14 +292,14 @@ class PacemakerSettings(StackModel):
         return [*values, RELOCATE_FAILURE_TIMEOUT] if settings.recovery == "relocate" else values
 
     def start_attempts(self, topology: TopologyView, service: str) -> float:
-        usual = super().start_attempts(topology, service)
+        usual = usual_start_attempts(self, topology, service)
         return usual if self.start_failure_is_fatal else max(usual, self.migration_threshold or math.inf)
 
     @property
     def max_fencing_attempts(self) -> float:
         text = str(self.properties.get("stonith-max-attempts", "")).lstrip("+")
         attempts = float(text) if text.isdecimal() or text == "INFINITY" else 0
-        return attempts or super().max_fencing_attempts  # Pacemaker replaces a value below 1 by the default
+        return attempts or DEFAULT_FENCING_ATTEMPTS  # Pacemaker replaces a value below 1 by the default
 
     @property
     def displaces_services(self) -> bool:

@@ -18,6 +18,7 @@ from fenceline.judge.timeline.intervals import FOREVER, Span
 from fenceline.judge.timeline.resource_actions import resource_names
 from fenceline.model.booleans import PACEMAKER
 from fenceline.model.event import Decision
+from fenceline.model.stack_protocols import resource_manager
 from fenceline.stacks.pacemaker.diagnosis.placement import Placement
 from fenceline.stacks.pacemaker.diagnosis.scheduler_input import SchedulerInputs, explaining, quoted
 from fenceline.stacks.pacemaker.settings import PacemakerSettings
@@ -236,7 +237,11 @@ class ServiceResources:
             return first(name for name in own if name in self._cib.with_agent(_AGENTS[kind])) or ""
         topology, service = self._failure.history.topology, self._failure.service
         application = topology.services[service].daemon
-        if application and (name := topology.stack.resource_of(topology, service, application)) and name in own:
+        if (
+            application
+            and (name := resource_manager(topology.stack).resource_of(topology, service, application))
+            and name in own
+        ):
             return name
         helpers = self._cib.with_agent("|".join([*_AGENTS.values(), PREPARE_AGENT]))
         return first(name for name in own if name not in helpers) or ""
