@@ -27,11 +27,12 @@ def runs(root):
 def test_a_cluster_that_passes_is_accepted_with_its_figures_hashes_and_a_block_to_sign(root, runs):
     subject = subject_of(root, "Cut")
     save_run(subject, runs, "Cut")
+    (root / "reports/acceptance-signed.pdf").touch()
     report = report_of(subject, runs)
     assert report.accepted and "Accepted" in report.first_page and "Approved with conditions" in report.first_page
     assert "3.1" in report.first_page and "±" in report.first_page and "driver: uml" in report.first_page
     assert subject.configuration_id in report.first_page
-    assert "Never taken away: the active node's power; the network service" in report.summary
+    assert "No scenario took away: the active node's power; the network service" in report.summary
     assert "the network heartbeat" not in report.summary
     assert subject.files()[0][0] == "topologies/web-iscsi.yaml" and subject.files()[0][1] in report.text
     assert "2.1.5" in report.text

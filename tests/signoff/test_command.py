@@ -115,6 +115,7 @@ def test_the_runs_that_pytest_saves_match_the_plan_until_a_scenario_changes(own)
     assert facts["test_changed"]["varied_by"] == [OVERRIDES] and facts["test_spoiled"]["test_failed"]
     assessment, counts = assessed()
     assert [reason for _, reason in assessment.refused] == ["its cluster was varied by --fenceline-set"]
+    assert [each.remark for each in assessment.outcomes if not each.runs] == ["it was skipped (unconditional skip)"]
     assert list(counts.values()) == [2, 2, 0, 1, 1, 1, 1], counts
     (own / "features/own.feature").write_text(FEATURE.replace("1 second passes", "9 seconds pass"))
     assert assessed()[1] == counts | {"Waiting": 0}

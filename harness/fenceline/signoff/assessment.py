@@ -17,7 +17,7 @@ from fenceline.scenario.provenance import OVERRIDES
 from fenceline.signoff.evidence import Evidence, read_evidence
 from fenceline.signoff.saved_runs import SavedRun, other_runs, runs_in, why_foreign, why_refused
 from fenceline.signoff.subject import Subject
-from fenceline.signoff.suite import LIVE, PlannedScenario
+from fenceline.signoff.suite import LIVE, RUNS, PlannedScenario
 
 #: Why ``--live`` leaves out a scenario that could run.
 FAILED_IN_REHEARSAL = "it failed in rehearsal"
@@ -154,7 +154,7 @@ def assess(subject: Subject, folder: Path) -> Assessment:
             superseded.append(run)
         elif run in given:
             refused.append((run, "its scenario was changed or removed since"))
-    skipped = read_skipped(folder) | read_skipped(folder / LIVE)
+    skipped = read_skipped(folder) | read_skipped(folder / RUNS) | read_skipped(folder / LIVE)
     elsewhere = {run.test_id for run, _ in refused if run.facts.get("topology") != subject.topology.name}
     outcomes = []
     for scenario in subject.scenarios:
@@ -164,7 +164,10 @@ def assess(subject: Subject, folder: Path) -> Assessment:
         elif is_live and not own:
             outcomes.append(Outcome(scenario, *_why_not_live(scenario, rehearsals, skipped), (), rehearsals))
         else:
-            outcomes.append(Outcome(scenario, *_decide(scenario, own), own, rehearsals))
+            result, remark = _decide(scenario, own)
+            if result is Result.NOT_RUN:
+                remark = skipped.get(scenario.id, "")
+            outcomes.append(Outcome(scenario, result, remark, own, rehearsals))
     return Assessment(subject, outcomes, is_live, refused, superseded, damaged)
 
 

@@ -122,7 +122,7 @@ def _limits(assessment: Assessment) -> Iterator[str]:
     if varied := assessment.having(Result.VARIED):
         yield f"Not counted, because they test a changed or another cluster: {_titles(varied)}."
     if runs and (parts := list(parts_never_lost(topology, runs))):
-        yield f"Never taken away: {_listed(parts, 6)}."
+        yield f"No scenario took away: {_listed(parts, 6)}."
     if unobservable := {result.check for run in runs for result in run.judgement.results if result.is_unobservable}:
         yield f"Invariants that cannot be observed there, such as the durability of writes: {len(unobservable)}."
     if differences := not_tested(assessment):

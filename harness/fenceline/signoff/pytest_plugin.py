@@ -13,8 +13,9 @@ from fenceline.core.masking import mask
 from fenceline.model.load import TopologyError, find_topology
 from fenceline.model.run_folder import without_repetition
 from fenceline.scenario.gates import gates_of
+from fenceline.scenario.live_plan import note_skipped
 from fenceline.scenario.names import FENCELINE, example_row, is_scenario, marker_options, repetition_of, title_of
-from fenceline.scenario.options import project_of
+from fenceline.scenario.options import ATTACH, option, project_of, runs_dir
 from fenceline.scenario.provenance import definition_hash, gherkin_steps
 from fenceline.scenario.run_tags import requirements_of, run_count
 from fenceline.scenario.step_requirements import given_topology
@@ -26,6 +27,25 @@ _COLLECTED = pytest.StashKey[list[pytest.Item]]()
 def pytest_addoption(parser: pytest.Parser) -> None:
     parser.addoption("--signoff-plan", type=Path, help="write the list of all scenarios to this file")
     parser.addoption("--signoff-only", type=Path, help="run only the scenarios in this file")
+
+
+def pytest_configure(config: pytest.Config) -> None:
+    # A real cluster records its own refusals.
+    if config.getoption("--signoff-only") and not hasattr(config, "workerinput") and option(config, "driver") != ATTACH:
+        config.pluginmanager.register(_SkipRecorder(runs_dir(config)))
+
+
+class _SkipRecorder:
+    """Saves in the folder ``runs`` why each test was skipped, by its id."""
+
+    def __init__(self, runs: Path) -> None:
+        self._runs = runs
+
+    def pytest_runtest_logreport(self, report: pytest.TestReport) -> None:
+        if report.skipped and isinstance(report.longrepr, tuple):
+            reason = mask(report.longrepr[2].removeprefix("Skipped: "))
+            for test_id in {report.nodeid, without_repetition(report.nodeid)}:
+                note_skipped(self._runs, test_id, f"it was skipped ({reason})")
 
 
 def pytest_itemcollected(item: pytest.Item) -> None:

@@ -77,7 +77,8 @@ def _saved_run(folder: Path) -> SavedRun:
 def other_runs(root: Path, known: list[SavedRun]) -> list[SavedRun]:
     """Return the runs that pytest and earlier acceptance runs left in the project in ``root``, except ``known``."""
     reports, seen = root / "reports", {(run.name, run.facts.get("verdict_sha256")) for run in known}
-    runs = [run for folder in (reports / RUNS, *sorted(reports.glob("acceptance-*"))) for run in runs_in(folder)]
+    folders = filter(Path.is_dir, (reports / RUNS, *sorted(reports.glob("acceptance-*"))))
+    runs = [run for folder in folders for run in runs_in(folder)]
     return [run for run in runs if (run.name, run.facts.get("verdict_sha256")) not in seen]
 
 

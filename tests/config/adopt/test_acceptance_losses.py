@@ -15,6 +15,7 @@ from fenceline.model.load import TOPOLOGY_DIR, load_topology, load_with_override
 from fenceline.scenario.feature_checks import feature_problems
 from fenceline.scenario.feature_reader import read_feature
 from tests.config.clusters import CLEAN
+from tests.provision.declared import etcd_topology
 
 NAMES = sorted(path.stem for path in TOPOLOGY_DIR.glob("*.yaml"))
 
@@ -28,9 +29,9 @@ def steps_of(topology, title):
     return "\n".join(next(scenario for scenario in scenarios if scenario.title == title).steps)
 
 
-@pytest.mark.parametrize("name", NAMES)
+@pytest.mark.parametrize("name", [*NAMES, "provisioned"])
 def test_every_network_is_cut_alone(name):
-    topology = load_topology(name)
+    topology = etcd_topology() if name == "provisioned" else load_topology(name)
     text = suite(topology)
     cut = set(re.findall(r'When the network "(\S+)" of .* is cut', text))
     for role in re.findall(r"When the (\w+) network of .* is cut", text):
@@ -69,7 +70,7 @@ def test_a_link_that_also_replicates_may_stall_the_service_within_its_budget():
 
 
 def test_a_network_is_not_restored_before_the_service_has_answered():
-    steps = steps_of(load_topology("web-iscsi"), "The active node loses the management network management")
+    steps = steps_of(load_topology("web-iscsi"), "The active node loses the management network")
     assert steps.index("seconds pass") < steps.index("answers within") < steps.index("is restored")
 
 

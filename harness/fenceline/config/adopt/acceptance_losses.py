@@ -25,6 +25,8 @@ LOSSES_OF_A_SERVICE = ("service-network", "storage-path", "disk")
 LOSSES_OF_THE_CLUSTER = ("one-link", "network", "bond", "qdevice", "sbd-disk", "fence-device")
 #: A fence agent gives up on a silent device after this time (power_timeout of the fence agents).
 _AGENT_TIMEOUT_S = 20
+#: The description of a user's cluster may lack the interval of that monitor. This one is the default of pcs.
+_USUAL_MONITOR_S = 60
 #: No scenario waits for a monitor with a longer interval.
 _LONGEST_MONITOR_S = 120
 #: A fence device whose monitor has failed may stay stopped until then.
@@ -62,6 +64,8 @@ def _notice_s(topology: Topology) -> int:
 def _fence_monitor_s(topology: Topology) -> int:
     """Return the seconds after which the cluster has noticed a silent fence device, if it looks."""
     interval_s = topology.fencing.monitor_interval
+    if not interval_s and topology.stack.runs_own_configuration:
+        interval_s = _USUAL_MONITOR_S
     if not 0 < interval_s <= _LONGEST_MONITOR_S:
         return _notice_s(topology)
     return max(_notice_s(topology), math.ceil(interval_s + _AGENT_TIMEOUT_S))
@@ -94,7 +98,9 @@ def _network_losses(topology: Topology, name: str, answers: str) -> Iterator[Sce
             continue
         node = "the active node" if len(connected) == len(nodes) else f"node {connected[0]}"
         cable = f'the network "{network}" of {node}'
-        title = f"{node[0].upper()}{node[1:]} loses the {settings.role} network {network}"
+        title = f"{node[0].upper()}{node[1:]} loses the {settings.role} network"
+        if network != settings.role:
+            title += f" {network}"
         if settings.role == "service":
             yield Scenario("service-network", title, (f"When {cable} is cut", answers))
             continue
@@ -149,8 +155,8 @@ def _quorum_and_sbd_losses(topology: Topology, name: str) -> Iterator[Scenario]:
     for lun in sbd.luns:
         checks = _no_effect(name, _notice_s(topology) + math.ceil(sbd.message_wait))
         disk = f'the disk behind the LUN "{lun}"'
-        steps = (f"When {disk} fails", *checks, f"When {disk} works again", _CLEANUP)
-        yield Scenario("sbd-disk", f"The SBD device {lun} fails", steps)
+        repair = (f"When {disk} works again", _CLEANUP)
+        yield Scenario("sbd-disk", f"The SBD device {lun} fails", (f"When {disk} fails", *checks, *repair))
 
 
 def _fence_device_losses(topology: Topology, name: str) -> Iterator[Scenario]:
