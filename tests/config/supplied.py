@@ -156,7 +156,8 @@ bootstrap:
 postgresql:
   data_dir: /var/lib/postgresql/15/demo
   parameters: {synchronous_commit: "on"}
-"""
+""",
+        "61-watchdog.rules": 'KERNEL=="watchdog", OWNER="postgres"\n',
     },
 }
 

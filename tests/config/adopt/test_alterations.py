@@ -214,6 +214,15 @@ THREE_NODES = {"crm.txt": "node 3: three\n" + CLEAN["drbd"]["crm.txt"], "r0.res"
 WITHOUT_DLM = re.sub(r"(?m)^.*dlm.*\n", "", CLEAN["gfs2"]["crm.txt"])
 
 
+@pytest.mark.parametrize(("device", "runs_as"), [("/dev/wachdog", "/dev/wachdog"), ("/dev/watchdog1", "/dev/watchdog")])
+def test_patroni_keeps_its_watchdog_device_and_its_rule(device, runs_as):
+    project = adopt(CLUSTERS["patroni"] | {"patroni.yml": f"{PATRONI}watchdog: {{device: {device}}}\n"})
+    assert f"device: {runs_as}\n" in running(project, "nodes/alpha/files/etc/patroni/config.yml")
+    assert [text for path, (text, _) in project.files.items() if path.startswith("adopted/files/etc/udev/")] == [
+        CLUSTERS["patroni"]["61-watchdog.rules"]
+    ]
+
+
 @pytest.mark.parametrize(
     ("files", "matters", "words"),
     [
@@ -240,6 +249,7 @@ WITHOUT_DLM = re.sub(r"(?m)^.*dlm.*\n", "", CLEAN["gfs2"]["crm.txt"])
         ({"a.yml": PATRONI, "b.yml": PATRONI.replace("alpha", "beta")}, "member-loss", "a third member"),
         ({"a.yml": PATRONI, "b.yml": PATRONI + "tags: {}\n"}, "always", "same member name"),
         ({"a.yml": PATRONI + "  pre_promote: /bin/false\n"}, "member-loss", "pre_promote"),
+        ({"a.yml": PATRONI}, "daemon-hang daemon-kill", "access to the watchdog"),
     ],
 )
 def test_a_change_that_must_stay_is_an_alteration(files, matters, words):

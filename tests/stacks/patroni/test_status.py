@@ -100,6 +100,5 @@ def test_the_watchdog_is_read_as_patroni_reads_it(watchdog, mode, margin_s):
     assert (watchdog_mode(document), safety_margin_s(document)) == (mode, margin_s)
 
 
-@pytest.mark.xfail(strict=True, reason="the description does not use watchdog_mode and safety_margin_s yet")
 def test_an_adopted_patroni_has_a_watchdog_by_default():
     assert _stack({"scope": "s"})["watchdog"] == "automatic"

@@ -15,6 +15,7 @@ from fenceline.config.adopt.installation import Installation
 from fenceline.config.adopt.network_layout import FALLBACK_NETWORK
 from fenceline.config.adopt.software.postgresql import SITE_SETTINGS
 from fenceline.config.adopt.software.recipe import ASYNCHRONOUS_RPO, SITE_SETTING
+from fenceline.config.adopt.supplied import Supplied
 from fenceline.config.convert.members import Members
 from fenceline.config.convert.validation import validate_topology
 from fenceline.config.formats.names import identifier
@@ -24,7 +25,9 @@ from fenceline.config.formats.patroni import (
     is_synchronous,
     parse_patroni,
     patroni_timeout_s,
+    safety_margin_s,
     section,
+    watchdog_mode,
 )
 from fenceline.config.source.failover_budget import failover_budget
 from fenceline.config.source.input_files import InputFile
@@ -104,6 +107,7 @@ def adopt_patroni(
         installation.add("/etc/patroni/config.yml", yaml.safe_dump(document, sort_keys=False), machine=machine)
         if own == index:
             _record_changes(files[machine], documents[own], document, dispositions)
+    _add_watchdog_rules(config, stack["watchdog"], installation, dispositions)
     if _can_rewind(documents[0]):
         installation.run(_ENABLE_CHECKSUMS)
     installation.not_tested.append("etcd's own settings, and the way by which clients find the primary")
@@ -118,6 +122,19 @@ def adopt_patroni(
     return Adoption(raw, installation, limits, questions)
 
 
+def _add_watchdog_rules(
+    config: SourceConfig, mode: str, installation: Installation, dispositions: Dispositions
+) -> None:
+    """Add the input's udev rules for the watchdog. Without any, the machines get the rule of Patroni's manual."""
+    rules = [file for file in config.service_files if re.search(r'(?m)^[^#]*=="watchdog', file.source.text)]
+    for file in rules:
+        path = f"/etc/udev/rules.d/{identifier(file.basename.removesuffix('.rules'), 'watchdog')}.rules"
+        installation.supply(Supplied(file.source, path, node=file.node))
+    if mode == "automatic" and not rules:  # with required, a cluster that has no access would have no primary
+        change = "Patroni gets access to the watchdog. Add your udev rule, or set watchdog.mode to required or off"
+        dispositions.record_alteration(config.patroni[0].name, change, faults=("daemon-hang", "daemon-kill"))
+
+
 def _can_rewind(document: dict[str, Any]) -> bool:
     """Return whether the real database has checksums or ``wal_log_hints``, which Patroni switches on by default."""
     hints = section(dynamic_settings(document), "postgresql", "parameters").get("wal_log_hints", True)
@@ -125,14 +142,15 @@ def _can_rewind(document: dict[str, Any]) -> bool:
 
 
 def _stack(document: dict[str, Any]) -> dict[str, Any]:
-    dynamic, watchdog = dynamic_settings(document), section(document, "watchdog")
+    dynamic = dynamic_settings(document)
     mode = "strict" if is_on(dynamic.get("synchronous_mode_strict")) else "on"
     folder = "/".join(filter(None, (str(document.get("namespace", "service")).strip("/"), str(document.get("scope")))))
     return {
         "kind": "patroni",
         "config": CONFIG,
         **{key: format_duration(patroni_timeout_s(document, key)) for key in ("ttl", "loop_wait", "retry_timeout")},
-        "watchdog": watchdog["mode"] if watchdog.get("mode") in ("required", "automatic") else "off",
+        "watchdog": watchdog_mode(document),
+        "safety_margin": format_duration(safety_margin_s(document)),
         "synchronous_mode": mode if is_synchronous(document) else "off",
         "failsafe_mode": is_on(dynamic.get("failsafe_mode")),
         "members_key": f"/{folder}/members/",
@@ -159,7 +177,7 @@ def _adapted(original: dict[str, Any], topology: Topology, machine: str, is_own:
     needed = generated["bootstrap"]["dcs"]["postgresql"]["parameters"]
     postgresql["parameters"] = section(postgresql, "parameters") | generated["postgresql"]["parameters"]
     postgresql["parameters"] |= {key: value for key, value in needed.items() if re.fullmatch(SITE_SETTINGS, key)}
-    if section(document, "watchdog"):
+    if re.fullmatch(r"/dev/watchdog\d+", str(section(document, "watchdog").get("device"))):
         document["watchdog"]["device"] = WATCHDOG
     # The members start from a copy of an empty database, so Patroni does not bootstrap one.
     document["bootstrap"] = {"dcs": dynamic_settings(document)}
