@@ -103,7 +103,8 @@ class RegisterClients:
         node, result, error = None, "ok", None
         try:
             session = thread.session(endpoint)
-            node = self._node_at(identity["service"], endpoint, session.node)
+            # A session stays on its machine, even if that is paused or the address moves on.
+            node = session.node = self._node_at(identity["service"], endpoint, session.node)
             if value is None:
                 value = session.read(key)
             elif segment == log.segment:
