@@ -221,3 +221,12 @@ def test_patroni_gets_its_dynamic_settings_by_a_command_and_its_watchdog_in_the_
     assert command.shown == ("""patronictl edit-config --set ttl=40 --pg 'a.b="on"'""",)
     assert '{"ttl": 40, "postgresql": {"parameters": {"a.b": "on"}}}' in command.script
     assert changed_lines(topology) == ["-  mode: off  # later", '+  mode: "required"  # later']
+
+
+def test_the_same_change_of_two_members_files_is_proposed_once(own):
+    files = {
+        f"nodes/{node}/{KEEPALIVED}": VRRP.replace("BACKUP", state)
+        for node, state in (("lb1", "MASTER"), ("lb2", "BACKUP"))
+    }
+    proposal = reconfiguration(own("haproxy-keepalived", files, "stack.advert_interval=1s")).proposal()
+    assert [line for line in proposal if line.startswith("#")] == ["# on lb1, lb2"]

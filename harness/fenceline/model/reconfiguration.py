@@ -45,13 +45,15 @@ class Reconfiguration:
 
     def proposal(self) -> list[str]:
         """Return the lines that tell an administrator how to make the change: diffs of their files, and commands."""
-        nodes_by_diff: dict[tuple[str, ...], list[str]] = defaultdict(list)
+        # Members whose files differ only around the change share the first one's diff.
+        by_change: dict[tuple[str, ...], tuple[list[str], list[str]]] = {}
         for node, files in self.files.items():
             for path, text in files.items():
                 old, new = (_public_lines(path, each) for each in (self.supplied[node].get(path, ""), text))
-                diff = difflib.unified_diff(old, new, path, path, n=2, lineterm="")
-                nodes_by_diff[tuple(diff)].append(node)
-        lines = [line for diff, nodes in nodes_by_diff.items() for line in (f"# on {', '.join(nodes)}", *diff)]
+                diff = list(difflib.unified_diff(old, new, path, path, n=2, lineterm=""))
+                change = tuple(line for line in diff if not line.startswith(" "))
+                by_change.setdefault(change, (diff, []))[1].append(node)
+        lines = [line for diff, nodes in by_change.values() for line in (f"# on {', '.join(nodes)}", *diff)]
         lines += [line for command in self.commands for line in command.shown]
         lines += [f"# {note}" for note in self.notes]
         return mask("\n".join(lines)).splitlines()
