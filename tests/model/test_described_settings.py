@@ -147,7 +147,7 @@ def test_a_scenario_s_override_must_reach_the_cluster(folders, tmp_path, changes
 
 
 def test_the_override_of_a_test_in_python_or_a_schedule_is_checked_before_the_cluster_is_built(folders, tmp_path):
-    context = ScenarioContext(Mock(topology=None), pool := Mock(), folders)
+    context = ScenarioContext(Mock(topology=None, provenance={"varied_by": []}), pool := Mock(), folders)
     with pytest.raises(TopologyError, match="stack.secauth only describes it"):
         context.bring_up("whole", "web", {"stack": {"secauth": False}})
     assert not pool.acquire.called

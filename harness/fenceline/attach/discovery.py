@@ -26,10 +26,15 @@ _PACEMAKER_FILES = {
     COROSYNC_CONF: "cat /etc/corosync/corosync.conf",
     DRBD_CONF: "drbdadm dump | grep -q '^resource' && drbdadm dump",
     "sbd": f"pgrep -x sbd >/dev/null && {{ {_SBD_SETTINGS}; true; }}",
+    "sbd.service.d/local.conf": "pgrep -x sbd >/dev/null && cat /etc/systemd/system/sbd.service.d/*.conf",
     "sbd-dump.txt": (
         f"pgrep -x sbd >/dev/null && for disk in $({_SBD_SETTINGS} | sed -n 's/^SBD_DEVICE=//p' | tr ';\"' '  '); "
         "do sbd -d $disk dump; done"
     ),
+}
+#: Only what the next boot would set counts.
+_KERNEL_SETTINGS = {
+    "sysctl.conf": "grep -hsE '^ *net.ipv4.ip_(forward|nonlocal_bind) *=' /etc/sysctl.d/*.conf /etc/sysctl.conf; true"
 }
 #: These get no HTTP request. MySQL would count it against this member, and Redis would log an attack.
 _DATABASE_PROCESSES = ("mysqld", "mariadbd", "postgres", "postmaster", "redis-server", "valkey-server")
@@ -231,9 +236,10 @@ def configuration_files(members: Sequence[Member]) -> dict[str, str]:
         FencelineError: If the CIB or a keepalived.conf cannot be read.
     """
     first = members[0]
-    if not first.pacemaker_name:
-        return {f"{member.name}/{KEEPALIVED_CONF}": read_keepalived_conf(member.session) for member in members}
-    optional = {name: first.output(command) for name, command in _PACEMAKER_FILES.items()}
-    return {CIB: first.session.run("cibadmin --query").out} | {
-        name: text for name, text in optional.items() if text.strip()
-    }
+    if first.pacemaker_name:
+        files, commands = {CIB: first.session.run("cibadmin --query").out}, _PACEMAKER_FILES | _KERNEL_SETTINGS
+    else:
+        files = {f"{member.name}/{KEEPALIVED_CONF}": read_keepalived_conf(member.session) for member in members}
+        commands = _KERNEL_SETTINGS
+    optional = {name: first.output(command) for name, command in commands.items()}
+    return files | {name: text for name, text in optional.items() if text.strip()}
