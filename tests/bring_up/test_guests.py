@@ -7,8 +7,8 @@ from fenceline.bring_up.guests import Guests, changed_versions
 from fenceline.core.errors import ClusterError
 from fenceline.core.progress import Progress
 from fenceline.machines.image.guest_image import GuestImage
-from fenceline.model.guest import Guest
 from fenceline.model.load import load_topology
+from fenceline.model.upgrade import Upgrade
 from fenceline.observe.log import EventLog
 from tests.fakes import fake_image
 
@@ -22,7 +22,7 @@ def guests(tmp_path, release=None):
         image.packages.write_text(f"corosync=3\npacemaker={guest.release}\n")
         return image
 
-    newer = {"upgrade": Guest(release=release)} if release else {}
+    newer = {"upgrade": Upgrade(release=release)} if release else {}
     return Guests(load_topology("web-iscsi").model_copy(update=newer), (), Progress(lambda line: None), ensure)
 
 

@@ -69,7 +69,7 @@ INCONSISTENT = {
     "provisioned without provision": ({"stack__provisioned": True}, "stack.provisioned: only Fenceline sets"),
     "provision with a generated stack": ({"provision": {"script": "build.sh"}}, "stack: with provision"),
     "provision without clients": (PROVISIONED | {"networks__service": GONE}, "networks: provision needs a network"),
-    "provision with an upgrade": (PROVISIONED | {"upgrade": {"release": "trixie"}}, "provision: cannot be combined"),
+    "provision with an upgrade": (PROVISIONED | {"upgrade": {"release": "trixie"}}, "upgrade.release: a machine of"),
     "image without provision": ({"guest": {"image": "/a.qcow2"}}, "guest.image: Fenceline writes no cluster"),
     "disk without provision": ({"nodes__rs_01": {"disk": "8G"}}, "nodes.rs-01.disk: is for a topology with provision"),
     "image with an underscore": (

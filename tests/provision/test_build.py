@@ -189,7 +189,7 @@ def test_the_users_fields_override_the_discovered_ones_but_hide_nothing(project,
         ({"provision": {"applications": {"shop": {"port": 1}}}}, "no service 'shop' was discovered; there are web"),
         ({"services": {"shop": {"failover_budget": "1s"}}}, "no service 'shop' was discovered"),
         ({"services": {"web": 5}}, "services.web"),
-        ({"upgrade": {"release": "trixie"}}, "cannot be combined with upgrade"),
+        ({"upgrade": {"release": "trixie"}}, "upgrade.release: a machine of provision keeps its disk"),
     ],
 )
 def test_bad_input_gets_a_message(project, changes, message):

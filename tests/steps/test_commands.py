@@ -10,6 +10,7 @@ import pytest
 from fenceline import Scenario, events
 from fenceline.api.step_patterns import check_arguments
 from fenceline.core.errors import ClusterError, FaultError, Undecided
+from fenceline.faults.manual_actions import manual_action
 from fenceline.judge import History, judge
 from fenceline.judge.exemptions.scenario import manual_changes
 from fenceline.judge.expectations import invariants
@@ -19,7 +20,6 @@ from fenceline.model.impact import Impact
 from fenceline.model.load import load_topology, load_with_overrides
 from fenceline.model.verdict import Verdict
 from fenceline.observe.node_logs import NodeLogs
-from fenceline.scenario.manual_actions import manual_action
 from fenceline.scenario.windows import Change
 from fenceline.steps import assertions, commands, failover
 from tests.judge import logs

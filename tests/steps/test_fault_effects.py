@@ -8,12 +8,12 @@ import pytest
 
 from fenceline import Scenario
 from fenceline.core.errors import ClusterError, Undecided
+from fenceline.faults.manual_actions import manual_action
 from fenceline.judge import History
 from fenceline.judge.expectations.decision import check_steps
 from fenceline.machines.protocol import Power
 from fenceline.model.load import load_topology, load_with_overrides
 from fenceline.model.verdict import Verdict
-from fenceline.scenario.manual_actions import manual_action
 from fenceline.scenario.windows import Change
 from fenceline.stacks.state import MemberState
 from fenceline.steps import assertions, clients, directors, interruptions

@@ -134,7 +134,7 @@ _TOPICS = {
     "different, overlapping majority of the cluster. `as the cluster tolerates` is the highest loss rate at which, "
     "by calculation, Corosync has at most a 0.5 % chance of splitting within 15 seconds.",
     _FAULT_TOPICS["admin"]: "`near the quorum point` alternates between a bare majority of running nodes and "
-    "one node fewer. `NODE is upgraded` shuts the node down and boots it with the system under `upgrade` in the "
+    "one node fewer. `NODE is upgraded` gives the node the system, packages or variation under `upgrade` in the "
     "topology. `which goes on meanwhile` means that the node stays in service during the upgrade of a package.",
     _ANY_FAULT: "",
     _WAITING: "A scenario with `at every moment between` runs once without the inner step. It then runs once more for "

@@ -5,10 +5,10 @@ from __future__ import annotations
 import textwrap
 
 from fenceline.core.errors import ClusterError
+from fenceline.faults.manual_actions import manual_action
 from fenceline.guest.ssh import Result
 from fenceline.model.event import CommandRun
 from fenceline.scenario.context import ScenarioContext
-from fenceline.scenario.manual_actions import manual_action
 from fenceline.scenario.windows import Change
 
 _COMMAND_TIMEOUT_S = 120.0

@@ -11,6 +11,7 @@ import contextlib
 import json
 import secrets
 from dataclasses import dataclass
+from functools import cached_property
 from pathlib import Path
 from typing import TYPE_CHECKING, cast
 
@@ -18,8 +19,10 @@ from fenceline.bring_up.access import write_access
 from fenceline.bring_up.builder import MachinePlan, Secrets, make_folder, make_sessions
 from fenceline.bring_up.cached_disks import cached_result, keep_in_cache, not_provisioned
 from fenceline.bring_up.guests import Guests, changed_versions
+from fenceline.bring_up.rollout import Rollout
 from fenceline.bring_up.snapshots import SavedState, Snapshot, configuration_hash
 from fenceline.bring_up.topology_secrets import topology_secrets
+from fenceline.bring_up.upgrade_plan import upgrade_plan
 from fenceline.bring_up.variation import VariedCluster
 from fenceline.cluster.agents import Agents
 from fenceline.cluster.cluster import Cluster
@@ -413,6 +416,11 @@ class ProvisionedCluster(Cluster):
         self.hardware(node).reinstall(newer)
         older, self.guests.images[node] = self.guests.images[node], newer
         return changed_versions(older, newer, self.driver.name)
+
+    @cached_property
+    def rollout(self) -> Rollout:
+        """See ``Cluster.rollout``. It raises FaultError if the topology's upgrade cannot be made."""
+        return Rollout(self, upgrade_plan(self.topology, self._secrets), self.guests.upgraded_in_place)
 
     def baseline(self) -> None:
         """Also clear the router's neighbour cache, because a VIP may have moved unnoticed between two scenarios."""

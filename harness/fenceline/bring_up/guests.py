@@ -59,11 +59,13 @@ class Guests:
             topology, {node: ensure(progress.notice, guest, groups) for node, guest in guests.items()}
         )
         self._initial = dict(self.images)
+        #: The nodes that an upgrade has changed on their own disks.
+        self.upgraded_in_place: set[str] = set()
         # build these now: a cluster in the middle of an upgrade cannot wait for an image build
         self._upgrades = {
             node: ensure(progress.notice, overrides.merged_over(topology.upgraded_guest_of(node)), groups)
             for node in topology.nodes
-            if topology.upgrade
+            if topology.upgrade_reinstalls
         }
         self._added_packages = sorted(
             {path.name.partition("_")[0] for guest in guests.values() for path in deb_files(guest)}
@@ -85,7 +87,7 @@ class Guests:
     @property
     def have_initial_images(self) -> bool:
         """Whether no node has been upgraded."""
-        return self.images == self._initial
+        return self.images == self._initial and not self.upgraded_in_place
 
     def upgrade_image(self, node: str) -> GuestImage:
         """Return the image that ``node`` is upgraded to.

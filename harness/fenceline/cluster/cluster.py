@@ -23,7 +23,7 @@ from fenceline.core.interrupts import uninterrupted
 from fenceline.core.progress import Progress
 from fenceline.core.wait import POLL_INTERVAL_S, poll_until
 from fenceline.faults.base import FaultControl
-from fenceline.faults.cluster_handle import Backend
+from fenceline.faults.cluster_handle import Backend, InPlaceUpgrade
 from fenceline.fencing.bmc import BmcRack
 from fenceline.fencing.pdu import PduRack
 from fenceline.journal.journal import Journal
@@ -103,6 +103,11 @@ class Cluster(ABC):
     def upgrade(self, node: str) -> dict[str, str]:
         """Raise ``ClusterError``, unless a subclass can upgrade ``node``."""
         raise ClusterError(f"{node} cannot be upgraded, because Fenceline did not install it")
+
+    @property
+    def rollout(self) -> InPlaceUpgrade:
+        """The part of an upgrade that is made on the nodes' own disks. Only a subclass has one."""
+        raise ClusterError("the nodes cannot be upgraded, because Fenceline did not install them")
 
     def hardware(self, node: str) -> Machine:
         """Return the machine ``node`` with its cables and disks. Raise ``ClusterError`` unless a driver runs it."""

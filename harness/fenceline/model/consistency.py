@@ -59,18 +59,31 @@ def topology_problems(topology: TopologyFields) -> list[str]:
         *stack_problems(topology),
         *_provision_problems(topology),
         *_variation_problems(topology),
+        *_upgrade_problems(topology),
     ]
 
 
 def _variation_problems(topology: TopologyFields) -> Iterator[str]:
     variation = topology.variation
-    for place in variation.files:
-        node = place[: place.index("/")].removesuffix(":")
-        if node and node not in topology.nodes:
-            yield f"variation.files: there is no node {node!r}; there are {', '.join(topology.nodes)}"
+    of_upgrade = {"upgrade.variation": topology.upgrade.variation} if topology.upgrade else {}
+    for section, each in ({"variation": variation} | of_upgrade).items():
+        for place in each.files:
+            node = place[: place.index("/")].removesuffix(":")
+            if node and node not in topology.nodes:
+                yield f"{section}.files: there is no node {node!r}; there are {', '.join(topology.nodes)}"
     for service, node in variation.start_on.items():
         if service not in topology.services or node not in topology.service_nodes:
             yield f"variation.start_on.{service}: name a service, and a node that can run it"
+
+
+def _upgrade_problems(topology: TopologyFields) -> Iterator[str]:
+    if topology.upgrade is None:
+        return
+    if topology.upgrade.variation.start_on:
+        yield "upgrade.variation.start_on: an upgrade moves no service: remove it"
+    for name in topology.upgrade.guest_fields:
+        if topology.provision is not None and name != "debs":
+            yield f"upgrade.{name}: a machine of provision keeps its disk: give debs or a variation instead"
 
 
 def _provision_problems(topology: TopologyFields) -> Iterator[str]:
@@ -87,8 +100,6 @@ def _provision_problems(topology: TopologyFields) -> Iterator[str]:
         yield "stack: with provision, it only describes the cluster: remove config and provisioned"
     if not topology.networks_with("service"):
         yield "networks: provision needs a network with the role service"
-    if topology.upgrade:
-        yield "provision: cannot be combined with upgrade"
     for name in (name for name in topology.nodes if "_" in name and topology.has_cloud_image(name)):
         yield f"nodes.{name}: cloud-init cannot set a host name with an underscore: write a hyphen"
     if any(map(topology.has_cloud_image, topology.nodes)):

@@ -345,7 +345,7 @@ def load_with_overrides(
         raw["guest"] = {**guest, "release": release}
     origin = f"topology {name!r} as {changed_by} changes it" if changes else str(path)
     if raw.get("provision") is None:
-        topology = parse_topology(_as_varied(raw, origin), origin, path, changes)
+        topology = parse_topology(as_varied(raw, origin), origin, path, changes)
     else:
         topology = _blank_topology(raw, origin, path, changes, project_folders)
         topology = _with_discovered_cluster(topology, raw, origin, path, changes)
@@ -358,7 +358,7 @@ def load_with_overrides(
     return topology
 
 
-def _as_varied(raw: dict[str, Any], origin: str) -> dict[str, Any]:
+def as_varied(raw: dict[str, Any], origin: str) -> dict[str, Any]:
     """Return ``raw`` as it describes the cluster once the settings of its variation have been applied."""
     variation = raw["variation"] if isinstance(raw.get("variation"), dict) else {}
     sections = (variation.get(name) for name in ("settings", "described"))
@@ -439,7 +439,7 @@ def _with_discovered_cluster(
     complete = merged(description, {key: value for key, value in with_default_memory(raw).items() if value != {}})
     complete["nodes"] = with_default_memory(raw)["nodes"] | description.get("nodes", {})  # in this order
     complete |= {"storage": description["storage"], "provision": provision.model_dump(mode="json")}
-    topology = parse_topology(_as_varied(complete, origin), f"{origin} with the discovered cluster", path, changes)
+    topology = parse_topology(as_varied(complete, origin), f"{origin} with the discovered cluster", path, changes)
     not_tested = (
         *topology.not_tested,
         *result.not_tested,

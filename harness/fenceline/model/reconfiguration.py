@@ -63,14 +63,14 @@ def _public_lines(path: str, text: str) -> list[str]:
     return masked({"files": {path: text}})["files"][path].splitlines()
 
 
-def reconfiguration(topology: Topology) -> Reconfiguration:
-    """Return what the settings in the variation of ``topology`` do.
+def reconfiguration(topology: Topology, installed: Mapping[str, Files] | None = None) -> Reconfiguration:
+    """Return what the settings in the variation of ``topology`` do to the user's files, or to those ``installed``.
 
     Raises:
         ValueError: If a setting would not reach the cluster. The message has the remedy.
         FencelineError: If one of the user's files cannot be read.
     """
-    result, products = Reconfiguration(supplied_files(topology)), configurations(topology)
+    result, products = Reconfiguration(installed or supplied_files(topology)), configurations(topology)
     for node, supplied in result.supplied.items():
         files = {**supplied, **topology.variation.files_of(node)}
         for product in products:

@@ -26,6 +26,7 @@ from fenceline.model.storage import Disk, StorageKind, storage_kinds, storage_ki
 from fenceline.model.strict import Name, NodeName, SingleLine, Strict
 from fenceline.model.topology_view import NetworkRole, NodeRole
 from fenceline.model.units import Bandwidth, Duration, MillisecondSetting, Size
+from fenceline.model.upgrade import Upgrade
 from fenceline.model.variation_fields import Variation
 from fenceline.model.virtual_machines import virtual_machine_packages
 
@@ -187,7 +188,7 @@ class TopologyFields(Strict):
         description="what an experiment changes after the installation; --set, --file and --command fill it in",
     )
     guest: Guest = Field(Guest(), description="the guest system of all machines")
-    upgrade: Guest | None = Field(None, description="overrides for a machine's guest when it is upgraded")
+    upgrade: Upgrade | None = Field(None, description="what changes on a machine when it is upgraded")
     journal: Literal["volatile", "persistent"] = Field(
         "volatile", description="persistent: journald's log survives reboots"
     )
@@ -332,9 +333,15 @@ class TopologyFields(Strict):
         """Whether it has only machines, because the result of its ``provision`` is not in the cache."""
         return self.provision is not None and not self.services
 
+    @property
+    def upgrade_reinstalls(self) -> bool:
+        """Whether an upgrade gives a machine another image. The disk that ``provision`` has written is kept."""
+        return self.upgrade is not None and bool(self.upgrade.guest_fields) and self.provision is None
+
     def upgraded_guest_of(self, node: str) -> Guest:
-        """Return the guest system of ``node`` after an upgrade. It is unchanged if the topology has no ``upgrade``."""
-        return self.upgrade.merged_over(self.guest_of(node)) if self.upgrade else self.guest_of(node)
+        """Return the guest system of the image that ``node`` has after an upgrade."""
+        guest = self.guest_of(node)
+        return self.upgrade.merged_over(guest) if self.upgrade and self.upgrade_reinstalls else guest
 
     @property
     def guests(self) -> list[Guest]:

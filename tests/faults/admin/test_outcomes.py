@@ -10,6 +10,7 @@ from fenceline.core.errors import ClusterError, CommandIgnored, FaultError, Mach
 from fenceline.faults import make_fault
 from fenceline.model.event import FaultUnconfirmed, Status, events_of
 from fenceline.model.load import load_topology
+from fenceline.model.upgrade import Upgrade
 from fenceline.scenario import context as context_module
 from fenceline.stacks.keepalived.own import OwnKeepalived
 from tests.fakes import make_cluster, make_context
@@ -82,6 +83,7 @@ def test_a_package_whose_scripts_fail_is_a_botched_upgrade(cluster, status, is_b
 
 def test_a_node_that_does_not_boot_has_botched_its_upgrade(cluster):
     cluster.machines["rs-01"].power_off("poweroff")
+    object.__setattr__(cluster.topology, "upgrade", Upgrade(release="trixie"))
     cluster.upgrade, cluster.power_on = Mock(), Mock()
     with pytest.raises(CommandIgnored, match="rs-01 to boot again"):
         make_fault("upgrade", node="rs-01").confirm(cluster, 0)

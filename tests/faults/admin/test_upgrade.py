@@ -3,6 +3,7 @@
 import os
 import shutil
 import subprocess
+from unittest.mock import Mock
 
 import pytest
 
@@ -11,6 +12,7 @@ from fenceline.faults import make_fault
 from fenceline.faults.admin import upgrade
 from fenceline.faults.admin.upgrade import _REINSTALL_SCRIPT
 from fenceline.machines.protocol import Power
+from fenceline.model.upgrade import Upgrade
 from tests.faults.faults_helpers import NODE
 from tests.faults.machine.restart_helpers import booting
 
@@ -21,7 +23,7 @@ NEWER = {"image": "k", "kernel": "7.2.7", "pacemaker": "3.0.0-2"}
 def upgradable(cluster, monkeypatch):
     """Return a cluster whose nodes shut down on request and then report the versions in ``runs``."""
     cluster.boot_deadline = 20  # long enough for a busy host
-    object.__setattr__(cluster.topology, "upgrade", upgrade_to := object())
+    object.__setattr__(cluster.topology, "upgrade", upgrade_to := Upgrade(release="trixie"))
     cluster.runs = "pacemaker=3.0.0-2\nlibc6=2.41-1\n7.2.7\n"
 
     def answer(command):
@@ -65,6 +67,25 @@ def test_unconfirmed_if_the_node_does_not_rejoin(upgradable):
 
     upgradable.stack.state = gone
     with booting(upgradable), pytest.raises(FaultError, match="rs-01 to be online again"):
+        upgradable.faults.inject(make_fault("upgrade", node=NODE))
+
+
+@pytest.mark.parametrize("needs_reboot", [True, False])
+def test_a_variation_keeps_the_system_and_is_read_back_last(upgradable, needs_reboot):
+    object.__setattr__(upgradable.topology, "upgrade", Upgrade(variation={"member_commands": ["x"]}))
+    rollout = upgradable.rollout = Mock(needs_reboot=lambda node: needs_reboot, finish=Mock(return_value={"files": []}))
+    with booting(upgradable):
+        active = upgradable.faults.inject(make_fault("upgrade", node=NODE))
+    calls = upgradable.machines[NODE].calls
+    assert "reinstall" not in calls and ("power_off poweroff" in calls) is needs_reboot
+    steps = ["install", "start_units", "finish"] if needs_reboot else ["install", "finish"]
+    assert [call[0] for call in rollout.method_calls] == steps and active.evidence["files"] == []
+
+
+def test_a_variation_without_an_effect_is_unconfirmed(upgradable):
+    object.__setattr__(upgradable.topology, "upgrade", Upgrade(variation={"member_commands": ["x"]}))
+    upgradable.rollout = Mock(needs_reboot=lambda node: False, finish=Mock(side_effect=FaultError("it did nothing")))
+    with pytest.raises(FaultError, match="had no effect: it did nothing"):
         upgradable.faults.inject(make_fault("upgrade", node=NODE))
 
 

@@ -24,7 +24,7 @@ if TYPE_CHECKING:
 #: This module's section of the fault reference: title, how the faults are injected, how they are healed.
 FAMILY = (
     "Upgrades",
-    "by replacing the system disk, or with dpkg inside the guest",
+    "by replacing the system disk, or with dpkg and new files inside the guest",
     "the machine and its cluster software are started; the upgrade is not undone",
 )
 
@@ -36,8 +36,9 @@ _HALF_INSTALLED = ("iH", "iU", "iF")
 @fault
 @dataclass(frozen=True)
 class Upgrade(Shutdown):
-    """Shuts ``node`` down cleanly, replaces its system with the one under ``upgrade`` in the topology, and lets it
-    rejoin. It keeps its name, addresses, keys and data disks.
+    """Gives ``node`` what the topology has under ``upgrade``, and lets it rejoin. For another guest, it is shut down
+    cleanly and its system is replaced; it keeps its name, addresses, keys and data disks. The files of a variation,
+    and the packages of a cluster with ``provision``, go onto its own disk, and it reboots. Commands run last.
     """
 
     name: ClassVar[str] = "upgrade"
@@ -47,16 +48,47 @@ class Upgrade(Shutdown):
     replaces_system: ClassVar[bool] = True
     not_in_chaos: ClassVar[str] = "a node can be upgraded only once, and healing does not undo it"
 
+    def inject(self, cluster: ClusterHandle) -> None:
+        if cluster.topology.upgrade_reinstalls:
+            super().inject(cluster)
+        else:
+            self._install(cluster)
+
     def confirm(self, cluster: ClusterHandle, since_ns: int) -> dict[str, Any]:
-        shutdown_evidence = super().confirm(cluster, since_ns)
-        expected_versions = cluster.upgrade(self.node)
+        topology, evidence = cluster.topology, {}
+        if topology.upgrade_reinstalls:
+            evidence = self._reinstall(cluster, since_ns)
+            if topology.upgrade is None or topology.upgrade.variation.is_empty:
+                return evidence
+            since_ns = cluster.clock.now_ns()
+            self._install(cluster)
+        if cluster.rollout.needs_reboot(self.node):
+            evidence |= super().confirm(cluster, since_ns) | self._boot(cluster, since_ns)
+            cluster.rollout.start_units(self.node)
+            evidence["joined_after_s"] = wait_joined(cluster, self.targets)
+        return evidence | cluster.rollout.finish(self.node)
+
+    def _install(self, cluster: ClusterHandle) -> None:
+        """Change the node's own disk, and begin the shutdown that this may need."""
+        cluster.session(self.node).wait(cluster.boot_deadline)
+        cluster.rollout.install(self.node)
+        if cluster.rollout.needs_reboot(self.node):
+            super().inject(cluster)
+
+    def _boot(self, cluster: ClusterHandle, since_ns: int) -> dict[str, Any]:
         cluster.power_on(self.node)
         try:
             boot_s = wait_for_boot(cluster, self.node, since_ns)
         except FaultError as error:
             raise CommandIgnored(error.message) from error
+        cluster.session(self.node).wait(cluster.boot_deadline)
+        return {"agent_started_after_s": round(boot_s, 3)}
+
+    def _reinstall(self, cluster: ClusterHandle, since_ns: int) -> dict[str, Any]:
+        shutdown_evidence = super().confirm(cluster, since_ns)
+        expected_versions = cluster.upgrade(self.node)
+        boot_evidence = self._boot(cluster, since_ns)
         session = cluster.session(self.node)
-        session.wait(cluster.boot_deadline)
         *packages, kernel = session.run("dpkg-query -W -f '${Package}=${Version}\\n'; uname -r", within=30).out.split()
         versions = {name: version for name, _, version in (package.partition("=") for package in packages)}
         versions["kernel"] = kernel
@@ -70,7 +102,7 @@ class Upgrade(Shutdown):
             raise FaultError(f"not confirmed: {self.node} does not run the upgraded versions: {', '.join(mismatches)}")
         return {
             **shutdown_evidence,
-            "agent_started_after_s": round(boot_s, 3),
+            **boot_evidence,
             "runs": expected_versions,
             "joined_after_s": wait_joined(cluster, (self.node,)),
         }

@@ -1,0 +1,114 @@
+"""Runs the commands of a variation on the members of a running cluster, and reads their settings back."""
+
+from __future__ import annotations
+
+import contextlib
+import re
+import shlex
+from collections.abc import Iterable, Iterator, Mapping
+from functools import partial
+
+from fenceline.cluster.cluster import Cluster
+from fenceline.core.errors import CommandFailed, FaultError, FencelineError
+from fenceline.model.configuration import Command
+from fenceline.model.reconfiguration import configurations, full_path
+
+NO_EFFECT = "the variation had no effect"
+_COMMAND_TIMEOUT_S, _READ_TIMEOUT_S, _EFFECT_TIMEOUT_S = 600.0, 30.0, 60.0
+#: Prints what a command may have changed on a member, besides the settings of its cluster software.
+_PRINT_STATE = """{
+find /etc /usr /opt -xdev ! -type d ! -name '*.pyc' -printf '%p %C@\\n'
+find /srv /var/lib -name '*.conf' -printf '%p %C@\\n'
+sysctl -a -r '^(net|vm)[.]|panic|watchdog' | grep -v _count; lsmod | cut -d' ' -f1; cat /proc/mounts
+systemctl list-units --plain --no-legend --type=service --state=running
+ip -br address; ip link; ip route; ip rule; nft -s list ruleset; iptables -S; tc qdisc
+} 2>/dev/null | sha256sum"""
+
+#: By member, the value of each setting by its full path.
+Settings = dict[str, dict[str, str]]
+
+
+def overwrite_command(source: str, path: str, text: str) -> str:
+    """Return a shell command that copies ``source``, which has ``text``, to ``path``. An old file keeps its rights."""
+    file, mode = shlex.quote(path), 755 if text.startswith("#!") else 644
+    return f"if [ -e {file} ]; then cat {source} >{file}; else install -Dm {mode} {source} {file}; fi"
+
+
+class MemberChanges:
+    """Changes and reads the members of ``cluster``."""
+
+    def __init__(self, cluster: Cluster) -> None:
+        self._cluster, self._topology = cluster, cluster.topology
+
+    def configure(self, commands: Iterable[Command]) -> None:
+        """Run ``commands`` on the first member. Raise FaultError if one fails."""
+        for command in commands:
+            self._run(self._topology.cluster_nodes[0], command.script, command.shown[0])
+            self._cluster.clock.sleep(command.settle_s)
+
+    def wait_for(self, expected: Mapping[str, Mapping[str, str]]) -> Settings:
+        """Return the settings as soon as they include those ``expected``. Raise FaultError if they never do."""
+        found: Settings = {}
+
+        def has_settings() -> bool:
+            found.update(self.read())
+            return not any(_differences(expected, found))
+
+        with contextlib.suppress(FaultError):
+            self._cluster.poll(has_settings, _EFFECT_TIMEOUT_S, "the settings", FaultError, interval_s=5.0)
+        for problem in _differences(expected, found):
+            raise FaultError(f"{NO_EFFECT}: {problem}")
+        return found
+
+    def _run(self, node: str, script: str, name: str) -> None:
+        try:
+            self._cluster.session(node).run(script, within=_COMMAND_TIMEOUT_S)
+        except CommandFailed as error:
+            raise FaultError(f"{NO_EFFECT}: `{name}` failed on {node}: {error.detail or error.message}") from error
+
+    def run_with_effect(self, script: str, nodes: tuple[str, ...]) -> None:
+        """Run the user's ``script`` on each of ``nodes``. Raise FaultError if it fails, or changes nothing."""
+
+        def state() -> tuple[Settings, list[str]]:
+            return self.read(), [self._cluster.session(node).run(_PRINT_STATE, within=120).out for node in nodes]
+
+        before = state()
+        for node in nodes:
+            self._run(node, script, script)
+        if state() == before:
+            raise FaultError(
+                f"{NO_EFFECT}: `{script}` changed no setting of the cluster, program, configuration file, unit, "
+                "kernel parameter or network rule"
+            )
+
+    def read(self) -> Settings:
+        """Return each member's settings by their full paths, without those of a product that does not answer."""
+        result: Settings = {}
+        for node in self._topology.cluster_nodes:
+            result[node] = {}
+            for product in configurations(self._topology):
+                with contextlib.suppress(FencelineError, ValueError):
+                    settings = product.read(partial(self._output, node))
+                    result[node] |= {full_path(product, name): value for name, value in settings.items()}
+        return result
+
+    def _output(self, node: str, script: str) -> str:
+        return self._cluster.session(node).run(script, within=_READ_TIMEOUT_S).out
+
+
+def _differences(expected: Mapping[str, Mapping[str, str]], settings: Settings) -> Iterator[str]:
+    for node, values in expected.items():
+        found = settings[node]
+        for path, value in values.items():
+            product = ".".join(path.split(".")[:2])
+            if not any(each.startswith(f"{product}.") for each in found):
+                yield f"{node} does not report its {product}"
+            elif not is_same_value(found.get(path, ""), value):
+                yield f"{path} is {found.get(path) or 'not set'} on {node}, instead of {value or 'not set'}"
+
+
+def is_same_value(found: str, wanted: str) -> bool:
+    """Return whether two values of a setting mean the same. An empty one stands for an absent setting."""
+    if re.fullmatch(r"-?[0-9]+(\.[0-9]+)?", found) and re.fullmatch(r"-?[0-9]+(\.[0-9]+)?", wanted):
+        return float(found) == float(wanted)
+    return (found or "false").casefold() == (wanted or "false").casefold()
