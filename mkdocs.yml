@@ -32,6 +32,7 @@ nav:
   - Check your objectives:
       - how-to/downtime.md
       - how-to/rto.md
+      - how-to/compare.md
       - how-to/databases.md
       - how-to/sign-off.md
   - Understand a failure:

@@ -56,6 +56,7 @@ def test_the_set_of_commands():
         ("lint",),
         ("adopt",),
         ("acceptance",),
+        ("compare",),
         ("attach",),
         ("cluster", "abort"),
         ("provision",),

@@ -9,6 +9,7 @@ import subprocess
 import sys
 from collections.abc import Callable, Sequence
 from pathlib import Path
+from typing import IO
 
 from fenceline.chaos.episode import saved_outcome
 from fenceline.chaos.experiment import Trials
@@ -18,6 +19,18 @@ from fenceline.core.clock import HOST_CLOCK
 from fenceline.host.process import signal_child
 from fenceline.model.verdict import Verdict
 from fenceline.report.history import NAME
+
+
+def run_pytest(arguments: Sequence[str], output: IO[str] | None = None) -> int:
+    """Run pytest quietly, and return its exit status. It writes to ``output``, or else to the terminal."""
+    command = [sys.executable, "-m", "pytest", "-q", *arguments]
+    # In a session of its own, Ctrl-C reaches pytest only once.
+    with subprocess.Popen(command, stdout=output, stderr=output, start_new_session=True) as pytest:
+        try:
+            return pytest.wait()
+        finally:
+            signal_child(pytest, signal.SIGTERM)
+            pytest.wait()
 
 
 def run_scenario(test: str, options: Sequence[str], parent: Path) -> Outcome:
@@ -34,14 +47,7 @@ def run_scenario(test: str, options: Sequence[str], parent: Path) -> Outcome:
     if not finished():
         # Variations and repetitions would distort the project's history.
         output = [f"--fenceline-runs-dir={folder}", f"--fenceline-history={folder / NAME}"]
-        command = [sys.executable, "-m", "pytest", "-q", test, *options, *output]
-        # In a session of its own, Ctrl-C reaches pytest only once.
-        with subprocess.Popen(command, start_new_session=True) as pytest:
-            try:
-                pytest.wait()
-            finally:
-                signal_child(pytest, signal.SIGTERM)
-                pytest.wait()
+        run_pytest([test, *options, *output])
     if len(runs := finished()) > 1:
         raise ScheduleError(f"{test} ran {len(runs)} scenarios: name one, as FILE::TEST")
     return saved_outcome(runs[0]) if runs else Outcome(Verdict.BROKEN, f"pytest ran no scenario for {test}")

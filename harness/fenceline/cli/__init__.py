@@ -14,7 +14,7 @@ from importlib.metadata import version
 
 import shtab
 
-from fenceline.cli.arguments import adopt, chaos, cluster, host, runs
+from fenceline.cli.arguments import adopt, chaos, cluster, compare, host, runs
 from fenceline.cli.arguments.base import Commands, GroupedHelp, Parser
 from fenceline.core import trust
 from fenceline.core.build import begin_session
@@ -55,6 +55,7 @@ def make_parser() -> argparse.ArgumentParser:
     runs.add_report(commands)
     chaos.add_chaos(commands)
     chaos.add_tune(commands)
+    compare.add_compare(commands)
     host.add_reap(commands)
     cluster.add_provision(commands)
     adopt.add_accept(commands)

@@ -337,7 +337,7 @@ def record_run(db: sqlite3.Connection, folder: Path | str, build: Mapping[str, s
         if _was_abandoned(folder, info):
             verdict = _broken("the run was interrupted or killed before it was judged")
         else:
-            verdict = _checked_verdict(folder, info.get("verdict_sha256"))
+            verdict = checked_verdict(folder, info.get("verdict_sha256"))
         topology = read_run_file(folder, "topology.yaml")
         name = original_name(folder)
         incidents = [
@@ -423,7 +423,7 @@ def _is_failover(incident: dict[str, Any], verdict: str) -> bool:
     return not incident.get("healing") and not (never_ran and verdict == Verdict.BROKEN)
 
 
-def _checked_verdict(folder: Path, saved_hash: str | None) -> Any:
+def checked_verdict(folder: Path, saved_hash: str | None) -> Any:
     """Return the content of a run's verdict.json. A run that was altered is BROKEN, and has no incidents."""
     content = read_run_file(folder, "verdict.json")
     verdict = parse_json(content)

@@ -82,7 +82,7 @@ class GroupedHelp(argparse.RawDescriptionHelpFormatter):
     """Lists the subcommands under the headings in ``GROUPS``."""
 
     GROUPS: ClassVar[dict[str, str]] = {
-        "everyday work": "init doctor steps open logs report chaos tune reap",
+        "everyday work": "init doctor steps open logs report chaos tune compare reap",
         "test your own cluster": "provision adopt attach acceptance lint",
         "groups of further commands": "cluster runs topology fleet image kernel",
     }

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import argparse
 import contextlib
-import json
 import tempfile
 from pathlib import Path
 
@@ -16,10 +15,9 @@ from fenceline.cli.arguments.base import LATEST
 from fenceline.cli.commands import chaos
 from fenceline.cli.commands.cluster import interrupt_on_termination, log_progress
 from fenceline.cli.commands.runs import latest_run
-from fenceline.cli.commands.variation import provision_variation, variation_settings
+from fenceline.cli.commands.variation import package_settings, provision_variation, variation_settings
 from fenceline.core.disk_space import DiskFullError
 from fenceline.core.project import Project, current_project
-from fenceline.core.trust import ALLOW_EXECUTABLE, ALLOW_PATH
 from fenceline.judge.declarations import check, observable_result
 from fenceline.judge.registry import INVARIANTS
 from fenceline.judge.timeline.history import History
@@ -40,8 +38,6 @@ def replay(args: argparse.Namespace) -> int:
     project, settings = current_project(), variation_settings(args)
     if args.deb and args.scheduler:
         raise chaos.ChaosError("--deb names files on this host, which a fleet's workers lack: leave out --scheduler")
-    for deb in (deb for deb in args.deb if not (Path(deb).is_file() or any(Path(deb).glob("*.deb")))):
-        raise chaos.ChaosError(f"--deb {deb}: neither a package nor a folder with packages")
     if args.bisect is not None and args.bisect not in INVARIANTS:
         raise chaos.ChaosError(f"--bisect {args.bisect}: no such invariant: choose from {', '.join(INVARIANTS)}")
     is_compared = bool(settings or args.deb) and not args.bisect
@@ -100,11 +96,8 @@ def _schedules(args: argparse.Namespace, project: Project, settings: list[str], 
     with contextlib.suppress(NotReplayableError):  # only a run in virtual time records what it depends on
         for difference in differences(load_saved(path if path.is_dir() else path.parent), topology, log_progress):
             log_progress(f"this installation differs in {difference}")
-    if args.deb:  # The schedule itself has been checked without these permissions.
-        debs = [str(Path(deb).resolve()) for deb in args.deb]
-        settings = [*settings, f"guest.debs={json.dumps([*topology.guest.debs, *debs])}"]
-        ALLOW_PATH.grant(debs)
-        ALLOW_EXECUTABLE.grant(True)
+    # The schedule itself has been checked without the permissions that this grants.
+    settings = [*settings, *package_settings(args.deb, topology.guest.debs)]
     if settings:
         provision_variation(schedule.topology, project, schedule.changes, settings)
         arms.append(varied(schedule, settings, project.topologies))

@@ -14,6 +14,7 @@ from fenceline.cli.commands.chaos import ChaosError
 from fenceline.cli.commands.cluster import log_progress
 from fenceline.core.progress import Progress
 from fenceline.core.project import Project
+from fenceline.core.trust import ALLOW_EXECUTABLE, ALLOW_PATH
 from fenceline.model.documents import read_text
 from fenceline.model.load import load_with_overrides
 from fenceline.model.variation import varied_changes
@@ -22,6 +23,8 @@ from fenceline.model.variation_fields import FILE_PLACE
 
 def variation_settings(args: argparse.Namespace) -> list[str]:
     """Return the variation of ``args``, without its packages. Raise ChaosError if a file cannot be read."""
+    for deb in (deb for deb in args.deb if not (Path(deb).is_file() or any(Path(deb).glob("*.deb")))):
+        raise ChaosError(f"--deb {deb}: neither a package nor a folder with packages")
     settings = [*args.set, *(f"provision.variables.{assignment}" for assignment in args.variable)]
     if args.release:
         settings.append(f"guest.release={args.release}")
@@ -37,6 +40,16 @@ def variation_settings(args: argparse.Namespace) -> list[str]:
         if commands := getattr(args, name):
             settings.append(f"variation.{name}={json.dumps(commands, ensure_ascii=False)}")
     return settings
+
+
+def package_settings(debs: Sequence[str], installed: Sequence[str]) -> list[str]:
+    """Return the settings that add the user's ``debs`` to those ``installed``, and allow this command to use them."""
+    if not debs:
+        return []
+    paths = [str(Path(deb).resolve()) for deb in debs]
+    ALLOW_PATH.grant(paths)
+    ALLOW_EXECUTABLE.grant(True)
+    return [f"guest.debs={json.dumps([*installed, *paths])}"]
 
 
 def provision_variation(name: str, project: Project, changes: dict[str, Any] | None, settings: Sequence[str]) -> None:
