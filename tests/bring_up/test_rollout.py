@@ -12,6 +12,7 @@ from fenceline.bring_up.builder import Secrets
 from fenceline.bring_up.upgrade_plan import upgrade_plan
 from fenceline.core.errors import FaultError
 from fenceline.model.load import TopologyError, dump_topology, load_with_overrides, parse_topology
+from fenceline.model.saved_secrets import masked
 from fenceline.model.upgrade import Upgrade
 from tests.bring_up.test_varied_cluster import Members
 
@@ -122,7 +123,12 @@ def test_a_saved_upgrade_keeps_the_guests_release():
     assert Upgrade(release="bookworm").model_dump()["release"] == "bookworm"
 
 
-@pytest.mark.parametrize("variation", [{"files": {"nobody:/a": ""}}, {"start_on": {"web": "rs-01"}}])
-def test_a_wrong_variation_is_refused(variation):
-    with pytest.raises(TopologyError, match=r"upgrade\.variation\."):
-        load_with_overrides("web-iscsi", [], {"upgrade": {"variation": variation}}, "")
+def test_a_file_for_an_unknown_node_is_refused():
+    with pytest.raises(TopologyError, match=r"upgrade\.variation\.files: there is no node"):
+        load_with_overrides("web-iscsi", [], {"upgrade": {"variation": {"files": {"nobody:/a": ""}}}}, "")
+
+
+def test_the_secrets_in_a_new_file_are_not_saved():
+    files = {"rs-01:/etc/keepalived/keepalived.conf": "authentication {\n  auth_pass hush1234\n}\n"}
+    topology = load_with_overrides("web-iscsi", [], {"upgrade": {"variation": {"files": files}}}, "")
+    assert "hush1234" not in str(masked(topology.model_dump(mode="json")))

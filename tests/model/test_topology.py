@@ -70,7 +70,7 @@ INCONSISTENT = {
     "provision with a generated stack": ({"provision": {"script": "build.sh"}}, "stack: with provision"),
     "provision without clients": (PROVISIONED | {"networks__service": GONE}, "networks: provision needs a network"),
     "provision with an upgrade": (PROVISIONED | {"upgrade": {"release": "trixie"}}, "upgrade.release: a machine of"),
-    "an upgrade that moves": ({"upgrade": {"variation": {"start_on": {"web": "rs-01"}}}}, "an upgrade moves no"),
+    "an upgrade that moves": ({"upgrade": {"variation": {"start_on": {"web": "rs-01"}}}}, "upgrade.variation.start_on"),
     "image without provision": ({"guest": {"image": "/a.qcow2"}}, "guest.image: Fenceline writes no cluster"),
     "disk without provision": ({"nodes__rs_01": {"disk": "8G"}}, "nodes.rs-01.disk: is for a topology with provision"),
     "image with an underscore": (
