@@ -14,7 +14,7 @@ from fenceline.core.errors import FaultError
 from fenceline.model.load import TopologyError, dump_topology, load_with_overrides, parse_topology
 from fenceline.model.saved_secrets import masked
 from fenceline.model.upgrade import Upgrade
-from tests.bring_up.test_varied_cluster import Members
+from tests.bring_up.members_helpers import Members
 
 
 class Disks(Members):

@@ -1,47 +1,10 @@
 """A variation that the running software does not show makes the run INVALID."""
 
-from types import SimpleNamespace
-
 import pytest
 
 from fenceline.bring_up.variation import VariedCluster
-from fenceline.core.errors import CommandFailed, FaultError
-from fenceline.model.load import load_with_overrides
-from fenceline.model.variation import varied_changes
-
-CIB = """<configuration><resources><primitive id="f" class="stonith" type="fence_ipmilan"><instance_attributes>
-<nvpair name="password" value="4711"/><nvpair name="pcmk_delay_base" value="9s"/><nvpair name="cmd" value="a --pw b"/>
-</instance_attributes></primitive></resources></configuration>"""
-
-
-class Members:
-    """The members of web-iscsi. Each has a token, and a state that the command ``change`` changes."""
-
-    def __init__(self, *settings, tokens=(3000, 3000), notes=""):
-        changes = varied_changes("web-iscsi", [], None, settings)
-        self.topology = load_with_overrides("web-iscsi", [], changes, "")
-        self.tokens, self.notes, self.state = dict(zip(self.topology.cluster_nodes, tokens, strict=True)), notes, 0
-        self.bmc_password, self.events = "", []
-        self.clock, self.log = SimpleNamespace(sleep=lambda _: None), SimpleNamespace(add=self.events.append)
-        self.waits = SimpleNamespace(healthy=lambda _: None)
-
-    def session(self, node):
-        return SimpleNamespace(run=lambda script, **_: SimpleNamespace(out=self._output(node, script)))
-
-    def poll(self, condition, *_, **__):
-        if not condition():
-            raise FaultError("not in time")
-
-    def _output(self, node, script):
-        if script == "false" or (script.startswith("corosync-cmapctl") and self.tokens[node] is None):
-            raise CommandFailed("it failed", "no such thing", 1)
-        if script == "change":
-            self.state += 1
-        if script.startswith("token "):
-            self.tokens = dict.fromkeys(self.tokens, int(script.split()[1]))
-        if script.startswith("corosync-cmapctl"):
-            return f"totem.token (u32) = {self.tokens[node]}\n"
-        return CIB if script.startswith("cibadmin") else self.notes if "cmp -s" in script else str(self.state)
+from fenceline.core.errors import FaultError
+from tests.bring_up.members_helpers import Members
 
 
 def test_a_setting_that_every_member_reports_is_recorded_without_secrets():

@@ -15,9 +15,20 @@ from fenceline.model.provision_cache import RESULT, ProvisionResult
 from fenceline.model.setting_paths import merged
 from fenceline.model.supplied_files import KEPT_FILES
 from fenceline.model.variation import varied_changes
-from tests.model.test_reconfiguration import CIB, COROSYNC, VRRP
-from tests.provision.test_build import DESCRIPTION
 
+COROSYNC = "totem {\n\tversion: 2\n\ttoken: 10000\n}\n"
+CIB = """<cib><configuration><crm_config><cluster_property_set id="options">
+<nvpair id="o" name="stonith-enabled" value="true"/></cluster_property_set></crm_config>
+<resources><primitive id="web" class="ocf" provider="heartbeat" type="nginx"><operations>
+<op id="m" name="monitor" interval="60s"/></operations></primitive></resources>
+<constraints/></configuration></cib>"""
+VRRP = "vrrp_instance VI_1 {\n  advert_int 5\n  authentication {\n    auth_pass hush1234\n  }\n}\n"
+DESCRIPTION = {
+    "stack": {"kind": "keepalived", "adverts_on": "service", "provisioned": True},
+    "fencing": {"method": "none"},
+    "storage": {},
+    "services": {"web": {"group": [{"kind": "vip", "address": "192.168.50.128", "probe_port": 80}]}},
+}
 COROSYNC_CONF, KEEPALIVED_CONF = "/etc/corosync/corosync.conf", "/etc/keepalived/keepalived.conf"
 
 
@@ -139,10 +150,8 @@ def test_a_copy_differs_only_by_its_edits(adopted):
 
 
 def test_an_edit_of_the_description_alone_does_not_reach_the_cluster(adopted):
-    later = copy_of(
-        adopted,
-        {"topologies/own.yaml": (adopted / "topologies/own.yaml").read_text().replace("token: 10s", "token: 2s")},
-    )
+    edited = (adopted / "topologies/own.yaml").read_text().replace("token: 10s", "token: 2s")
+    later = copy_of(adopted, {"topologies/own.yaml": edited})
     assert "stack.token" in changed("own", project=adopted, later=later).unapplied
     assert not changed("own", "stack.token=2s", project=adopted).unapplied
 
