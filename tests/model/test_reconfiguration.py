@@ -162,6 +162,10 @@ def test_a_setting_that_the_software_lacks_is_refused(own, setting, problem):
         pacemaker(own, setting)
 
 
+def test_a_list_reaches_a_cluster_whose_description_has_none(own):
+    assert pacemaker(own, "stack.ping={hosts: [client]}", stack={"ping": None}).stack.ping.hosts == ("client",)
+
+
 def test_a_value_stays_one_word_of_the_command(own):
     (command,) = reconfiguration(pacemaker(own, "config.cib.properties.a=b; reboot")).commands
     assert "pcs property set 'a=b; reboot';" in command.script

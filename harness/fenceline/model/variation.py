@@ -93,8 +93,15 @@ def _setting_override(raw: _Changes, path: str, value: Any, installed: Topology 
     if not (installed and is_configuration(path)):
         return dict(override(raw, path, value))
     # A setting that the installer takes is only read back.
-    varied = {"variation": {"settings": dict(leaves(value, path)) if isinstance(value, dict) else {path: value}}}
+    varied = {"variation": {"settings": _by_path(path, value)}}
     return varied if only_describes(installed, path) else merged(override(raw, path, value), varied)
+
+
+def _by_path(path: str, value: Any) -> dict[str, Any]:
+    """Return each setting in the mapping ``value`` by its own path. A list is one setting."""
+    if not (value and isinstance(value, dict)):
+        return {path: value}
+    return {each: item for key, below in value.items() for each, item in _by_path(f"{path}.{key}", below).items()}
 
 
 def _file_override(raw: _Changes, place: str, text: Any) -> _Changes:
