@@ -15,7 +15,7 @@ import sys
 import tempfile
 from pathlib import Path
 
-from fenceline.bring_up.cluster import ClusterOptions, ProvisionedCluster
+from fenceline.bring_up.cluster import BuiltCluster, ClusterOptions
 from fenceline.core.clock import SECOND
 from fenceline.core.progress import Progress
 from fenceline.core.trust import NO_SANDBOX
@@ -34,7 +34,7 @@ PHASES = (
 )
 
 
-def relocate(cluster: ProvisionedCluster, node: str) -> None:
+def relocate(cluster: BuiltCluster, node: str) -> None:
     """Move "web" to ``node``, clear the move constraint, and wait until the cluster is healthy.
 
     Raises:

@@ -21,7 +21,7 @@ from itertools import product
 from pathlib import Path
 
 from benchmarks.virtual_time import Run, measure_phase
-from fenceline.bring_up.cluster import ClusterOptions, ProvisionedCluster
+from fenceline.bring_up.cluster import BuiltCluster, ClusterOptions
 from fenceline.core.errors import ClusterError
 from fenceline.core.progress import Progress
 from fenceline.machines.drivers import make_clock
@@ -69,7 +69,7 @@ def measure(count: int, memory: str, idle_s: float) -> tuple[float, ...]:
     run, topology = Run(), with_members(count, memory)
     with tempfile.TemporaryDirectory() as folder:
         log = EventLog(Path(folder) / "events.jsonl", make_clock("virtual", seed=1))
-        cluster = ProvisionedCluster(topology, log, Path(folder) / "consoles", ClusterOptions("virtual"), Progress())
+        cluster = BuiltCluster(topology, log, Path(folder) / "consoles", ClusterOptions("virtual"), Progress())
         run.count_steps_of(log.clock.calendar)
         try:
             with measure_phase(run, cluster, "formed"):

@@ -100,12 +100,12 @@ def _plain_http_server() -> Iterator[tuple]:
 
 @contextlib.contextmanager
 def _real_cluster(name: str) -> Iterator[tuple]:
-    from fenceline.bring_up.cluster import ClusterOptions, ProvisionedCluster
+    from fenceline.bring_up.cluster import BuiltCluster, ClusterOptions
     from fenceline.core.progress import Progress
 
     with TemporaryDirectory(prefix="fl-bench-") as scratch:
         log = EventLog()
-        cluster = ProvisionedCluster(
+        cluster = BuiltCluster(
             load_topology(name),
             log,
             Path(scratch) / "consoles",

@@ -29,12 +29,12 @@ RUN_DURATION_S = 19.0  # duration on an idle host: bring-up, faults, healing and
 _RUN_SCRIPT = """
 import sys
 from pathlib import Path
-from fenceline.bring_up.cluster import ProvisionedCluster, ClusterOptions
+from fenceline.bring_up.cluster import BuiltCluster, ClusterOptions
 from fenceline.faults import make_fault
 from fenceline.model.load import load_topology
 from fenceline.observe.log import EventLog
 folder = Path(sys.argv[1])
-cluster = ProvisionedCluster(load_topology("web-iscsi"), EventLog(folder / "events.jsonl"), folder / "consoles",
+cluster = BuiltCluster(load_topology("web-iscsi"), EventLog(folder / "events.jsonl"), folder / "consoles",
                   ClusterOptions("uml"))
 cluster.up()
 for fault in (make_fault("fence-device-lies", node="rs-02"),

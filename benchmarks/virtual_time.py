@@ -10,7 +10,7 @@ from collections.abc import Iterator
 from dataclasses import dataclass, field
 from pathlib import Path
 
-from fenceline.bring_up.cluster import ProvisionedCluster
+from fenceline.bring_up.cluster import BuiltCluster
 from fenceline.machines.virtual.calendar import Calendar
 
 _TICKS_PER_S = os.sysconf("SC_CLK_TCK")
@@ -39,7 +39,7 @@ class Run:
         calendar.step = timed
 
 
-def guest_cpu_seconds(cluster: ProvisionedCluster) -> Counter[int]:
+def guest_cpu_seconds(cluster: BuiltCluster) -> Counter[int]:
     """Return the CPU seconds used by each running machine, by process group."""
     groups = {os.getpgid(machine.pid) for machine in cluster.machines.values() if machine.pid}
     cpu_s: Counter[int] = Counter()
@@ -54,7 +54,7 @@ def guest_cpu_seconds(cluster: ProvisionedCluster) -> Counter[int]:
 
 
 @contextlib.contextmanager
-def measure_phase(run: Run, cluster: ProvisionedCluster, name: str) -> Iterator[None]:
+def measure_phase(run: Run, cluster: BuiltCluster, name: str) -> Iterator[None]:
     """Measure one phase. Guest CPU time counts only machines that still run at its end."""
     clock, guests, harness = cluster.clock, guest_cpu_seconds(cluster), time.process_time()
     virtual, real, simulation = clock.now(), time.monotonic(), run.simulation_cpu_s

@@ -22,7 +22,7 @@ from collections.abc import Callable
 from dataclasses import fields, replace
 from pathlib import Path
 
-from fenceline.bring_up.cluster import ClusterOptions, ProvisionedCluster
+from fenceline.bring_up.cluster import BuiltCluster, ClusterOptions
 from fenceline.core.progress import Progress
 from fenceline.machines.drivers import make_clock
 from fenceline.machines.virtual.work_costs import PROFILES, WorkCosts
@@ -64,16 +64,14 @@ print(json.dumps({name: min(took(count, do) for _ in range(RUNS)) for name, (do,
 """
 
 
-def measure(
-    driver: str, runs: int, prepare: Callable[[ProvisionedCluster], None] = lambda cluster: None
-) -> dict[str, float]:
+def measure(driver: str, runs: int, prepare: Callable[[BuiltCluster], None] = lambda cluster: None) -> dict[str, float]:
     """Return the microseconds per operation for each kind of work on a guest of ``driver``, or on the "host"."""
     script = SCRIPT.replace("RUNS", str(runs))
     if driver == "host":  # Debian's own Python, as in a guest
         return json.loads(subprocess.check_output(["python3", "-c", script], env={"PATH": "/usr/bin:/bin"}))
     with tempfile.TemporaryDirectory() as folder:
         log = EventLog(Path(folder) / "events.jsonl", make_clock(driver, seed=1))
-        cluster = ProvisionedCluster(
+        cluster = BuiltCluster(
             load_topology("web-iscsi"),
             log,
             Path(folder) / "consoles",

@@ -19,8 +19,8 @@ from fenceline.bring_up.access import write_access
 from fenceline.core.errors import ClusterError, FaultError, MachineError
 from fenceline.faults import FaultControl
 from fenceline.faults.base import fault
+from fenceline.faults.built import BUILT
 from fenceline.faults.parameters import Node, Seconds
-from fenceline.faults.provisioned import PROVISIONED
 from fenceline.lab import supervisor
 from fenceline.machines.protocol import Power
 from fenceline.model.impact import Impact
@@ -94,7 +94,7 @@ class FakeCluster:
         )
         self.machines = {node: SimpleNamespace(power=lambda: Power.ON) for node in topology.nodes}
         self.machine = self.machines.__getitem__
-        self.backend = PROVISIONED
+        self.backend = BUILT
         self.faults = FaultControl(self)
         self.client = SimpleNamespace(services=tuple(self.topology.services))
         members = list(topology.cluster_nodes)

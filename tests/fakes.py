@@ -13,7 +13,7 @@ from pathlib import Path
 from types import SimpleNamespace
 from typing import Any
 
-from fenceline.bring_up.cluster import ProvisionedCluster
+from fenceline.bring_up.cluster import BuiltCluster
 from fenceline.bring_up.guests import Guests
 from fenceline.cluster.logs import GuestLogs
 from fenceline.cluster.services import Services
@@ -22,7 +22,7 @@ from fenceline.core.errors import ClusterError, FencelineError, MachineError
 from fenceline.core.progress import Progress
 from fenceline.core.wait import POLL_INTERVAL_S, poll_until
 from fenceline.faults import FaultControl
-from fenceline.faults.provisioned import PROVISIONED
+from fenceline.faults.built import BUILT
 from fenceline.fencing.bmc import BmcMode
 from fenceline.guest.ssh import Result
 from fenceline.journal.journal import Journal
@@ -326,12 +326,12 @@ class FakeWaits(Waits):
 class FakeCluster:
     """A cluster whose state is in plain attributes that tests can set."""
 
-    log_files = ProvisionedCluster.log_files
-    machine, hardware = ProvisionedCluster.machine, ProvisionedCluster.hardware
-    is_running = ProvisionedCluster.is_running
-    power_on = ProvisionedCluster.power_on
-    state = ProvisionedCluster.state
-    problems = ProvisionedCluster.problems
+    log_files = BuiltCluster.log_files
+    machine, hardware = BuiltCluster.machine, BuiltCluster.hardware
+    is_running = BuiltCluster.is_running
+    power_on = BuiltCluster.power_on
+    state = BuiltCluster.state
+    problems = BuiltCluster.problems
     pinned_services: frozenset[str] | None = None
     has_storage_everywhere = False
     failover_doubt: str = ""
@@ -373,7 +373,7 @@ class FakeCluster:
         self.answering: dict[str, bool] = dict.fromkeys(topology.services, True)
         self.boot_deadline = topology.boot_deadline
         self.journal = Journal(consoles.parent / f"{secrets.token_hex(4)}.jsonl")
-        self.backend = PROVISIONED
+        self.backend = BUILT
         self.faults = FaultControl(self)
         # One image for each kind of guest. Their files are never read.
         self.guests = Guests(

@@ -47,7 +47,7 @@ def judge(events, topology):
     incidents = (incident,) if "away" in tags else ()
     return Judgement(verdict, (CheckResult("single mount", verdict, "as the tag says"),), incidents, figures)
 
-fenceline.scenario.pool.ProvisionedCluster = make
+fenceline.scenario.pool.BuiltCluster = make
 fenceline.scenario.pool.make_clock = lambda *_: SimulatedClock()
 fenceline.scenario.run.judge = fenceline.scenario.ending.judge = judge
 fenceline.scenario.ending.configuration_digests = lambda cluster: {}

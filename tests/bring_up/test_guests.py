@@ -2,7 +2,7 @@
 
 import pytest
 
-from fenceline.bring_up.cluster import ProvisionedCluster
+from fenceline.bring_up.cluster import BuiltCluster
 from fenceline.bring_up.guests import Guests, changed_versions
 from fenceline.core.errors import ClusterError
 from fenceline.core.progress import Progress
@@ -78,7 +78,7 @@ def test_a_custom_disk_image_is_checked_against_the_driver_that_auto_selects(tmp
     monkeypatch.setattr("fenceline.bring_up.cluster.Guests", lambda *_: cluster_guests)
     monkeypatch.setattr("fenceline.machines.libvirt.kvm.kvm_usable", lambda image: (False, ""))
     with pytest.raises(ClusterError, match="only with --driver=libvirt"):
-        ProvisionedCluster(web, EventLog(), tmp_path).up()
+        BuiltCluster(web, EventLog(), tmp_path).up()
 
 
 def test_an_image_build_shows_its_progress_in_a_quiet_session(tmp_path):

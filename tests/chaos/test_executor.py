@@ -387,7 +387,7 @@ def test_the_chaos_step_generates_runs_and_saves_a_schedule(context, tickle, tmp
 
 def test_an_episode_is_a_judged_run(tickle, tmp_path, monkeypatch):
     """Use the real pool, context and judge with fake machines, which no client probes."""
-    monkeypatch.setattr("fenceline.scenario.pool.ProvisionedCluster", FakeCluster)
+    monkeypatch.setattr("fenceline.scenario.pool.BuiltCluster", FakeCluster)
     lines: list[str] = []
     runner = EpisodeRunner(
         ClusterPool(ClusterOptions("uml"), Progress(lines.append)),
@@ -405,7 +405,7 @@ def test_an_episode_is_a_judged_run(tickle, tmp_path, monkeypatch):
 
 
 def test_ctrl_c_after_the_verdict_loses_no_outcome(tickle, tmp_path, monkeypatch):
-    monkeypatch.setattr("fenceline.scenario.pool.ProvisionedCluster", FakeCluster)
+    monkeypatch.setattr("fenceline.scenario.pool.BuiltCluster", FakeCluster)
     monkeypatch.setattr(EpisodeRunner, "_release", Mock(side_effect=KeyboardInterrupt))
     runner = EpisodeRunner(ClusterPool(ClusterOptions("uml"), Progress(print)), tmp_path / "runs")
     with pytest.raises(KeyboardInterrupt) as caught:
@@ -415,7 +415,7 @@ def test_ctrl_c_after_the_verdict_loses_no_outcome(tickle, tmp_path, monkeypatch
 
 
 def test_an_invalid_schedule_builds_no_cluster(tmp_path, monkeypatch):
-    monkeypatch.setattr("fenceline.scenario.pool.ProvisionedCluster", None)
+    monkeypatch.setattr("fenceline.scenario.pool.BuiltCluster", None)
     with pytest.raises(ScheduleError, match="no node 'rs-09'"):
         EpisodeRunner(ClusterPool(ClusterOptions("uml"), Progress(print)), tmp_path / "runs").run(
             schedule({"fault": "stun", "with": {"node": "rs-09"}, "at": 0}), "a test"

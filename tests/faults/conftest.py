@@ -8,8 +8,8 @@ import pytest
 
 from fenceline.core.clock import HOST_CLOCK
 from fenceline.faults import FaultControl
+from fenceline.faults.built import BUILT, links, packets
 from fenceline.faults.network import traffic
-from fenceline.faults.provisioned import PROVISIONED, links, packets
 from fenceline.machines.protocol import Power
 from fenceline.model.load import load_topology
 from fenceline.observe.log import EventLog
@@ -65,7 +65,7 @@ def _net():
 
         cluster = SimpleNamespace(
             topology=topology,
-            backend=PROVISIONED,
+            backend=BUILT,
             fabric=fabric,
             log=PacedLog(),
             clock=HOST_CLOCK,

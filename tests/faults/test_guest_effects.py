@@ -11,9 +11,9 @@ import pytest
 from fenceline.core.errors import FaultError, MachineError
 from fenceline.faults import make_fault
 from fenceline.faults.background import worker_of
+from fenceline.faults.built import BUILT
 from fenceline.faults.machine import clock
 from fenceline.faults.machine.clock import _SET_TICK_SCRIPT
-from fenceline.faults.provisioned import PROVISIONED
 from fenceline.machines.protocol import Power
 from fenceline.model.load import load_topology, parse_topology
 from fenceline.observe.log import EventLog
@@ -45,7 +45,7 @@ def cluster(monkeypatch):
     for node in topology.nodes:  # the agent ticks continuously
         log.record("guest", node, "tick", {}, t_ns=2**62)
     return SimpleNamespace(
-        backend=PROVISIONED,
+        backend=BUILT,
         topology=topology,
         log=log,
         clock=log.clock,

@@ -80,7 +80,7 @@ def only_changes(monkeypatch):
     monkeypatch.setattr(BondLegFails, "_uses_first_leg", lambda *_: True)
     monkeypatch.setattr(fakes, "Journal", lambda path: None)
     monkeypatch.setattr(fakes, "Guests", lambda *_: None)
-    monkeypatch.setattr("fenceline.faults.provisioned.loads.wait_for_tick", lambda *_: 0.0)
+    monkeypatch.setattr("fenceline.faults.built.loads.wait_for_tick", lambda *_: 0.0)
 
     def start_worker(cluster, fault, iteration, pause_s):
         cluster.marks.add(("worker", id(fault)))

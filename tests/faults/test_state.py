@@ -12,8 +12,8 @@ import pytest
 from fenceline.core.clock import HOST_CLOCK
 from fenceline.core.errors import FaultError, FencelineError
 from fenceline.faults import FAULTS, ActiveFault, FaultControl, make_fault
+from fenceline.faults.built.cables import FabricCables
 from fenceline.faults.claims import Claim, claims_of
-from fenceline.faults.provisioned.cables import FabricCables
 from fenceline.faults.state import FaultState
 from fenceline.fencing.bmc import BmcMode
 from fenceline.machines.protocol import Power

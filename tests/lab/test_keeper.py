@@ -42,7 +42,7 @@ def judge(events, topology):
     verdict = Verdict.FAIL if is_harmed or "red" in events[0].tags else Verdict.PASS
     return Judgement(verdict, (CheckResult("single mount", verdict, "as the test says"),), (), {})
 
-fenceline.scenario.pool.ProvisionedCluster = make
+fenceline.scenario.pool.BuiltCluster = make
 fenceline.scenario.pool.make_clock = lambda *_: SimulatedClock()
 fenceline.scenario.kept_pool.Guests = guests
 fenceline.scenario.run.judge = fenceline.scenario.ending.judge = fenceline.scenario.kept_pool.judge = judge

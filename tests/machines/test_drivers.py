@@ -86,13 +86,13 @@ kvm.kvm_usable = lambda image: (True, "")
 from fenceline.core.progress import Progress
 from fenceline.model.load import load_topology
 from fenceline.observe.log import EventLog
-from fenceline.bring_up.cluster import ClusterOptions, ProvisionedCluster
+from fenceline.bring_up.cluster import ClusterOptions, BuiltCluster
 def write_line(line):
     print(line)
     if " machines on " in line:
         sys.exit()
 progress = Progress(write_line)
-ProvisionedCluster(load_topology("web-ipv6"), EventLog(), Path("consoles"), ClusterOptions(sys.argv[1]), progress).up()
+BuiltCluster(load_topology("web-ipv6"), EventLog(), Path("consoles"), ClusterOptions(sys.argv[1]), progress).up()
 """
 
 

@@ -7,7 +7,7 @@ import pytest
 from fenceline.model.fingerprint import fingerprint
 from fenceline.model.load import TOPOLOGY_DIR, load_topology
 
-PROVISIONED = """
+BUILT = """
 name: db
 nodes: {db1: {}, db2: {}}
 networks:
@@ -25,7 +25,7 @@ def root(tmp_path):
         (root / name).parent.mkdir(parents=True, exist_ok=True)
         (root / name).write_text("one\n")
     (root / "topologies").mkdir()
-    (root / "topologies/db.yaml").write_text(PROVISIONED)
+    (root / "topologies/db.yaml").write_text(BUILT)
     web = (TOPOLOGY_DIR / "web-iscsi.yaml").read_text()
     (root / "topologies/web.yaml").write_text(web.replace("\nstack:\n", "\nstack:\n  config: ../conf\n"))
     return root

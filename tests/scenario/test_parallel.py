@@ -31,7 +31,7 @@ def judge(events, topology):
     verdict = Verdict.FAIL if "red" in events[0].tags else Verdict.PASS
     return Judgement(verdict, (CheckResult("single mount", verdict, "as the tag says"),), (), {})
 
-fenceline.scenario.pool.ProvisionedCluster = make
+fenceline.scenario.pool.BuiltCluster = make
 fenceline.scenario.pool.make_clock = lambda *_: SimulatedClock()
 fenceline.scenario.run.judge = fenceline.scenario.ending.judge = judge
 fenceline.scenario.ending.configuration_digests = lambda cluster: {}

@@ -58,7 +58,7 @@ def rig(tmp_path, web, monkeypatch):
             return any(text in line for line in self.lines)
 
     clusters, clock = Clusters(), SimulatedClock()
-    monkeypatch.setattr(pool_module, "ProvisionedCluster", clusters.make)
+    monkeypatch.setattr(pool_module, "BuiltCluster", clusters.make)
     monkeypatch.setattr(pool_module, "make_clock", lambda *_: clock)
     yield clusters
     for cluster in clusters.created:

@@ -41,7 +41,7 @@ _LOCKS_OUT = {
 
 
 class ControllerNetwork:
-    """The controller's own network, in the role of a provisioned cluster's fabric."""
+    """The controller's own network, in the role of a built cluster's fabric."""
 
     is_on_host = True
 

@@ -31,7 +31,7 @@ from fenceline.core.disk_space import is_caused_by_full_disk
 from fenceline.core.errors import ClusterError, FencelineError, HostError, MachineError
 from fenceline.core.progress import Progress
 from fenceline.faults.base import FaultControl
-from fenceline.faults.provisioned import PROVISIONED
+from fenceline.faults.built import BUILT
 from fenceline.fencing.bmc import BmcRack
 from fenceline.fencing.pdu import PduRack
 from fenceline.fencing.progress import is_being_fenced
@@ -97,7 +97,7 @@ def _with_password(topology: Topology, password: str) -> Topology:
     return Topology.model_validate(raw)
 
 
-class ProvisionedCluster(Cluster):
+class BuiltCluster(Cluster):
     """The cluster of ``topology``. ``up`` builds it, and ``down`` removes it completely, even if it is half built.
 
     Observations go to ``log``, and console output to ``consoles``/NODE.log. With a ``snapshot``, the machines are
@@ -129,7 +129,7 @@ class ProvisionedCluster(Cluster):
         self.bmc_password = self._secrets.bmc_password
         log.secrets = topology_secrets(topology)
         log.secrets.add([self.bmc_password, self._secrets.storage])
-        self.backend = PROVISIONED
+        self.backend = BUILT
         self._variation = VariedCluster(self)
         self.faults = FaultControl(self, self._prepare_for_change)
 

@@ -57,7 +57,7 @@ class Cluster(ABC):
     append_client: AppendClient
     driver: Any
     capture: Capture | None = None
-    # Only a provisioned cluster has these.
+    # Only a built cluster has these.
     fabric: Networks
     bmcs: BmcRack
     pdus: PduRack

@@ -197,9 +197,9 @@ class Undo(Protocol):
 
 @dataclass(frozen=True)
 class Backend:
-    """The means by which faults act, where a provisioned and an attached cluster need different ones.
+    """The means by which faults act, where a built and an attached cluster need different ones.
 
-    ``fenceline.faults.provisioned`` and ``fenceline.attach.backend`` implement them, as Jepsen's ``Net`` has several
+    ``fenceline.faults.built`` and ``fenceline.attach.backend`` implement them, as Jepsen's ``Net`` has several
     implementations. Nodes and networks have their names in the topology, times are in seconds, and shares in percent.
     """
 

@@ -336,10 +336,10 @@ def _message_and_detail(error: Exception) -> tuple[str, str]:
 def _make_real_cluster(
     topology: Topology, log: EventLog, consoles: Path, spec: ClusterSpec, log_progress: Callable[[str], None]
 ) -> Any:
-    from fenceline.bring_up.cluster import ClusterOptions, ProvisionedCluster
+    from fenceline.bring_up.cluster import BuiltCluster, ClusterOptions
     from fenceline.core.progress import Progress
 
-    return ProvisionedCluster(
+    return BuiltCluster(
         topology, log, consoles, ClusterOptions(spec.driver, spec.uri, debs=tuple(spec.debs)), Progress(log_progress)
     )
 

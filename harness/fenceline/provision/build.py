@@ -20,7 +20,7 @@ from typing import TYPE_CHECKING, cast
 
 from fenceline.bring_up.access import SSH_CONFIG
 from fenceline.bring_up.cached_disks import copy_disk, free_zeros, package_list, root_disk
-from fenceline.bring_up.cluster import ClusterOptions, ProvisionedCluster
+from fenceline.bring_up.cluster import BuiltCluster, ClusterOptions
 from fenceline.bring_up.guests import Guests
 from fenceline.bring_up.on_demand import ProvisionError
 from fenceline.core import lock
@@ -133,7 +133,7 @@ class _Draft:
         is_pc = any(blank.has_cloud_image(name) or node.cpus > 1 for name, node in blank.nodes.items())
         self._driver = next(iter(kinds_with(BootsDisks) if is_pc else kinds_with(WritesRootDisks)))
         options, log = ClusterOptions(self._driver, root_disks=folder), EventLog(clock=make_clock(self._driver))
-        self._cluster = ProvisionedCluster(blank, log, logs / "consoles", options, progress)
+        self._cluster = BuiltCluster(blank, log, logs / "consoles", options, progress)
         self._secrets, self._search_paths, self._not_tested = set[str](), dict[str, str](), list[str]()
 
     @property
@@ -281,7 +281,7 @@ def _host_network_thread() -> Executor:
     return executor
 
 
-def _prepare(cluster: ProvisionedCluster, node: str, sources: str, proxy: tuple[str, int]) -> None:
+def _prepare(cluster: BuiltCluster, node: str, sources: str, proxy: tuple[str, int]) -> None:
     """Give ``node`` its apt sources and its name server, and wait until it has booted completely."""
     session, topology = cluster.session(node), cluster.topology
     session.run("cat >/etc/apt/sources.list", text=sources)
@@ -304,7 +304,7 @@ def _require_same_inputs(provision: Provision, before: dict[str, str]) -> None:
         )
 
 
-def _finish(cluster: ProvisionedCluster, node: str, draft: Path) -> list[str]:
+def _finish(cluster: BuiltCluster, node: str, draft: Path) -> list[str]:
     """Remove what only provisioning needs from ``node``, and save its package list. Return its units to start."""
     session = cluster.session(node)
     packages = session.run(_LIST_PACKAGES, 120).out
@@ -323,7 +323,7 @@ def _started_text(started: dict[str, list[str]]) -> list[str]:
     ]
 
 
-def _shut_down(cluster: ProvisionedCluster) -> None:
+def _shut_down(cluster: BuiltCluster) -> None:
     """Shut all machines down cleanly: first those of the user together, then the storage hosts."""
     topology = cluster.topology
     for nodes in (topology.provisioned_nodes, topology.nodes_with("storage")):

@@ -16,7 +16,7 @@ import yaml
 
 from fenceline.attach.discovery import CIB, Member, configuration_files
 from fenceline.attach.relay import RelaySession
-from fenceline.bring_up.cluster import ProvisionedCluster
+from fenceline.bring_up.cluster import BuiltCluster
 from fenceline.bring_up.on_demand import ProvisionError
 from fenceline.config.adopt.project_builder import make_project
 from fenceline.config.formats.patroni import parse_patroni, section
@@ -63,7 +63,7 @@ class Discovery:
     problem: str = ""
 
 
-def discover(cluster: ProvisionedCluster, progress: Progress) -> Discovery:
+def discover(cluster: BuiltCluster, progress: Progress) -> Discovery:
     """Examine the members of the blank ``cluster``, and report the diagnostics of their configuration as progress.
 
     If they form no cluster that Fenceline knows, the result has the reason. The user can still declare the service.
@@ -79,7 +79,7 @@ def discover(cluster: ProvisionedCluster, progress: Progress) -> Discovery:
         return Discovery(problem=str(error))
 
 
-def running_units(cluster: ProvisionedCluster) -> dict[str, RunningUnit]:
+def running_units(cluster: BuiltCluster) -> dict[str, RunningUnit]:
     """Return the services that run on the first member, by name. Raise FencelineError if it does not answer."""
     member = Member(cast(RelaySession, cluster.session(cluster.topology.cluster_nodes[0])))
     lines = re.findall(
@@ -93,7 +93,7 @@ def running_units(cluster: ProvisionedCluster) -> dict[str, RunningUnit]:
     }
 
 
-def _discover(cluster: ProvisionedCluster, progress: Progress) -> Discovery:
+def _discover(cluster: BuiltCluster, progress: Progress) -> Discovery:
     blank = cluster.topology
 
     def members() -> dict[str, Member]:  # a Member remembers its addresses and sockets
@@ -137,7 +137,7 @@ def _variable_files(topology: TopologyFields, member: Member) -> dict[str, str]:
     return {path: result.out for path, result in results.items() if result.ok}
 
 
-def _configuration(cluster: ProvisionedCluster, members: dict[str, Member]) -> dict[str, str]:
+def _configuration(cluster: BuiltCluster, members: dict[str, Member]) -> dict[str, str]:
     """Wait until the cluster has settled, and return {name: text} for its configuration."""
 
     def runs(process: str) -> bool:
@@ -160,7 +160,7 @@ def _configuration(cluster: ProvisionedCluster, members: dict[str, Member]) -> d
     return configuration_files(list(members.values()))
 
 
-def _patroni_file(cluster: ProvisionedCluster, member: Member) -> str:
+def _patroni_file(cluster: BuiltCluster, member: Member) -> str:
     """Return the file of ``member``, with the dynamic settings that its Patroni reports.
 
     Those in the file count only at the first start. ``patronictl edit-config`` changes them afterwards.

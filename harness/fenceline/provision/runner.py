@@ -17,7 +17,7 @@ from typing import IO, cast
 import yaml
 
 from fenceline.bring_up.access import SSH_CONFIG
-from fenceline.bring_up.cluster import ProvisionedCluster
+from fenceline.bring_up.cluster import BuiltCluster
 from fenceline.bring_up.on_demand import ProvisionError
 from fenceline.core.clock import HOST_CLOCK
 from fenceline.core.errors import HostError
@@ -121,7 +121,7 @@ def _found_beside(path: Path) -> list[Path]:
 class Runner:
     """Runs the ``provision`` of a blank ``cluster``, with all output in the file ``log``."""
 
-    def __init__(self, cluster: ProvisionedCluster, log: Path, progress: Progress) -> None:
+    def __init__(self, cluster: BuiltCluster, log: Path, progress: Progress) -> None:
         assert cluster.topology.provision is not None
         self._cluster, self._provision = cluster, cluster.topology.provision
         self._log, self._progress = log, progress

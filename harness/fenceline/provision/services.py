@@ -15,7 +15,7 @@ from typing import Any
 import yaml
 
 from fenceline.attach.discovery import Listener, Member
-from fenceline.bring_up.cluster import ProvisionedCluster
+from fenceline.bring_up.cluster import BuiltCluster
 from fenceline.bring_up.on_demand import ProvisionError
 from fenceline.config.adopt.adopted_project import Project
 from fenceline.config.adopt.software.nfs import mounted_path
@@ -63,7 +63,7 @@ class Services:
 
     def __init__(
         self,
-        cluster: ProvisionedCluster,
+        cluster: BuiltCluster,
         topology: TopologyFields,
         project: Project,
         members: Callable[[], dict[str, Member]],

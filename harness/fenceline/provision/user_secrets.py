@@ -15,7 +15,7 @@ from pathlib import Path
 
 import yaml
 
-from fenceline.bring_up.cluster import ProvisionedCluster
+from fenceline.bring_up.cluster import BuiltCluster
 from fenceline.cluster.logs import print_files
 from fenceline.core.masking import Secrets
 from fenceline.core.paths import create_file
@@ -90,7 +90,7 @@ def _as_ansible_reads(token: yaml.ScalarToken) -> Iterator[str]:
             yield str(value)
 
 
-def configured_secrets(cluster: ProvisionedCluster, cluster_files: Mapping[str, str]) -> set[str]:
+def configured_secrets(cluster: BuiltCluster, cluster_files: Mapping[str, str]) -> set[str]:
     """Return the secrets that ``Secrets`` recognises in the variables, the machines' /etc and ``cluster_files``."""
     assert cluster.topology.provision is not None
     files = defaultdict(str, cluster_files, variables=yaml.safe_dump(cluster.topology.provision.variables))

@@ -15,7 +15,7 @@ from functools import partial
 from pathlib import Path
 from typing import Any, cast
 
-from fenceline.bring_up.cluster import ClusterOptions, ProvisionedCluster
+from fenceline.bring_up.cluster import BuiltCluster, ClusterOptions
 from fenceline.bring_up.guests import Guests
 from fenceline.bring_up.snapshots import Snapshot, publish
 from fenceline.cluster.cluster import Cluster
@@ -59,7 +59,7 @@ class ClusterPool:
         self.progress = progress
         self._reuse, self._is_soak = reuse, is_soak
         self._uses_snapshots = snapshots
-        self._cluster: ProvisionedCluster | None = None
+        self._cluster: BuiltCluster | None = None
         # the saved new cluster, and its place in the cache if the cluster's first scenario finds nothing wrong
         self._unpublished: tuple[Snapshot, Snapshot] | None = None
         self.log = EventLog()
@@ -67,7 +67,7 @@ class ClusterPool:
         # By the topology's YAML. None means that it has come up once, and is therefore always tried again.
         self._failed_starts: dict[str, StartFailed | None] = {}
         self._paused: Run | None = None  # the run of ``_cluster``, while that is a template
-        self._inherited: tuple[Run, ProvisionedCluster] | None = None  # in a forked process: the parent's template
+        self._inherited: tuple[Run, BuiltCluster] | None = None  # in a forked process: the parent's template
         self._failed_template: tuple[str, int] | None = None  # its topology and seed
         self._scratch = contextlib.ExitStack()  # removes the folder of a template's run
         self._scratch_journal: Journal | None = None
@@ -75,7 +75,7 @@ class ClusterPool:
         self.reused = 0
 
     @property
-    def cluster(self) -> ProvisionedCluster | None:
+    def cluster(self) -> BuiltCluster | None:
         """The cluster that is running or being built."""
         return self._cluster
 
@@ -135,7 +135,7 @@ class ClusterPool:
             restored.baseline()
             return restored
         begin()
-        cluster = self._cluster = ProvisionedCluster(topology, self.log, consoles, self.options, self.progress)
+        cluster = self._cluster = BuiltCluster(topology, self.log, consoles, self.options, self.progress)
         try:
             cluster.up()
             # after trouble while forming, a healthy cluster may run a service on another node
@@ -259,12 +259,12 @@ class ClusterPool:
         settings += configuration_hash(topology)
         return None if any(image.boots_itself for image in images) else Snapshot.of(topology, images, settings)
 
-    def _restore(self, topology: Topology, snapshot: Snapshot, consoles: Path) -> ProvisionedCluster | None:
+    def _restore(self, topology: Topology, snapshot: Snapshot, consoles: Path) -> BuiltCluster | None:
         """Return the healthy cluster from ``snapshot``. If that fails, remove the snapshot and return None."""
         self.log.switch(None)
         try:
             with self.progress.step(f"{topology.name}: restoring the cluster from a snapshot"):
-                self._cluster = ProvisionedCluster(topology, self.log, consoles, self.options, self.progress, snapshot)
+                self._cluster = BuiltCluster(topology, self.log, consoles, self.options, self.progress, snapshot)
                 self._cluster.up()
         except FencelineError as error:
             self.progress(f"{topology.name}: booting the cluster, because its snapshot cannot be used: {error.message}")
@@ -272,7 +272,7 @@ class ClusterPool:
             snapshot.remove()
         return self._cluster
 
-    def _save(self, cluster: ProvisionedCluster, snapshot: Snapshot) -> None:
+    def _save(self, cluster: BuiltCluster, snapshot: Snapshot) -> None:
         try:
             with self.progress.step(f"{cluster.topology.name}: saving a snapshot"):
                 self._unpublished = cluster.save(), snapshot
@@ -317,7 +317,7 @@ class ClusterPool:
             return []
         problems = cluster.faults.heal_all()
         is_kept = self._is_soak if self.log.clock.is_repeatable else self._reuse
-        if problems or not is_kept or not cast(ProvisionedCluster, cluster).guests.have_initial_images:
+        if problems or not is_kept or not cast(BuiltCluster, cluster).guests.have_initial_images:
             self.close()
         return problems
 

@@ -118,7 +118,7 @@ print(subprocess.run(["nft", "-j", "list", "counters"], capture_output=True, tex
 def test_kernel_accepts_the_rules(cluster, monkeypatch, name, parameters, expected):
     skip_unless("ip", "nft", "unshare")
     rules = []
-    monkeypatch.setattr("fenceline.faults.provisioned.firewall.device", lambda *_: "lo")
+    monkeypatch.setattr("fenceline.faults.built.firewall.device", lambda *_: "lo")
     monkeypatch.setattr(cluster.sessions[NODE], "run", lambda command, within, text: rules.append(text))
     make_fault(name, node=NODE, **parameters).inject(cluster)
     done = subprocess.run(

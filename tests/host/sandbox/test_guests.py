@@ -9,7 +9,7 @@ from pathlib import Path
 
 import pytest
 
-from fenceline.bring_up.cluster import ClusterOptions, ProvisionedCluster
+from fenceline.bring_up.cluster import BuiltCluster, ClusterOptions
 from fenceline.machines.drivers import make_clock
 from fenceline.machines.image.guest_image import find_image
 from fenceline.machines.virtual.kernel_build import find_kernel
@@ -22,11 +22,11 @@ pytestmark = pytest.mark.integration
 
 
 @contextlib.contextmanager
-def booted(driver: str, folder: Path) -> Iterator[ProvisionedCluster]:
+def booted(driver: str, folder: Path) -> Iterator[BuiltCluster]:
     """The machines of web-iscsi, without their cluster software."""
     topology = load_with_overrides("web-iscsi", (), {"stack": {"start": "never"}}, "the test")
     log = EventLog(folder / "events.jsonl", make_clock(driver, seed=1))
-    cluster = ProvisionedCluster(topology, log, folder / "consoles", ClusterOptions(driver))
+    cluster = BuiltCluster(topology, log, folder / "consoles", ClusterOptions(driver))
     try:
         cluster.up()
         yield cluster

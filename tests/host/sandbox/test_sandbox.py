@@ -9,7 +9,7 @@ from pathlib import Path
 
 import pytest
 
-from fenceline.bring_up.cluster import ProvisionedCluster
+from fenceline.bring_up.cluster import BuiltCluster
 from fenceline.core.errors import HostError
 from fenceline.core.paths import remove_folder
 from fenceline.core.trust import NO_SANDBOX
@@ -136,7 +136,7 @@ def test_a_kernel_cannot_leave_its_process_group():
 
 def test_a_host_without_the_sandbox_refuses_unless_the_user_says_otherwise(web, tmp_path, monkeypatch):
     monkeypatch.setattr(module, "sandbox_problem", lambda: "apt-get install bubblewrap")
-    for refused in (lambda: bash("true"), ProvisionedCluster(web, EventLog(), tmp_path).up):
+    for refused in (lambda: bash("true"), BuiltCluster(web, EventLog(), tmp_path).up):
         with pytest.raises(HostError, match="apt-get install bubblewrap.*--no-sandbox"):
             refused()
     monkeypatch.setenv(NO_SANDBOX.variable, "1")

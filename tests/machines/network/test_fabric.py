@@ -21,7 +21,7 @@ from fenceline.core.clock import HOST_CLOCK
 from fenceline.core.errors import FaultError, HostError
 from fenceline.faults import make_fault
 from fenceline.faults.base import FaultControl
-from fenceline.faults.provisioned import PROVISIONED
+from fenceline.faults.built import BUILT
 from fenceline.host import namespace, rootless
 from fenceline.host.namespace import remove_namespace
 from fenceline.journal.journal import Journal, open_entries, state_dir
@@ -327,7 +327,7 @@ def test_answers_arp(fabric):
 def cluster(fabric, topology):
     """Return the parts of a cluster that network faults need, around the real fabric."""
     fake_cluster = SimpleNamespace(
-        backend=PROVISIONED,
+        backend=BUILT,
         fabric=fabric,
         topology=topology,
         log=EventLog(),

@@ -12,9 +12,9 @@ from fenceline.attach.backend.effect import NodeEffect, key_of
 from fenceline.attach.machine import AttachedMachine
 from fenceline.core.errors import FaultError
 from fenceline.faults.boot import wait_until_booted
+from fenceline.faults.built.loads import RT_LIMIT
 from fenceline.faults.cluster_handle import ClusterHandle, Effect
 from fenceline.faults.node import wait_until_reachable
-from fenceline.faults.provisioned.loads import RT_LIMIT
 
 #: An overload starves the agent too. It must end well within the lease.
 _MAX_OVERLOAD_S = LEASE_S / 2

@@ -7,12 +7,12 @@ from typing import TYPE_CHECKING, Annotated, Any, ClassVar
 
 from fenceline.core.errors import FaultError, FencelineError
 from fenceline.faults.base import OnNode, fault, is_event, wait_for_event
+from fenceline.faults.built.loads import BusyCpu
 from fenceline.faults.claims import Claim, OneShot, Part, PowerOf, UnitOf
 from fenceline.faults.machine.exhaustion import Load
 from fenceline.faults.node import lost_power_since, recheck_script, wait_until_reachable
 from fenceline.faults.parameters import Choice, Daemon, Number, Seconds, Service
 from fenceline.faults.process.hang import daemon_process, process_ages, service_daemon, signal_service, units_of_daemon
-from fenceline.faults.provisioned.loads import BusyCpu
 from fenceline.faults.step_text import StepText, serving_node
 from fenceline.impacts import common_impacts
 from fenceline.model.event import Listen

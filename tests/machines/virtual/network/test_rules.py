@@ -9,8 +9,8 @@ import pytest
 
 from fenceline.core.errors import FaultError, HostError
 from fenceline.faults import make_fault
+from fenceline.faults.built import BUILT
 from fenceline.faults.network.vip import FOREIGN_MAC
-from fenceline.faults.provisioned import PROVISIONED
 from fenceline.machines.network.measurement import Watch
 from fenceline.machines.network.packets import Drop, Packets, Shaping
 from fenceline.machines.network.sockets import ArpFrames
@@ -53,7 +53,7 @@ def cards(fabric):
 @pytest.fixture
 def cluster(fabric, clock):
     return SimpleNamespace(
-        backend=PROVISIONED,
+        backend=BUILT,
         fabric=fabric,
         topology=fabric.topology,
         clock=clock,

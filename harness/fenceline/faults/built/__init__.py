@@ -1,13 +1,13 @@
 """The back end for clusters that Fenceline built. See ``fenceline.faults.cluster_handle``."""
 
+from fenceline.faults.built.cables import FabricCables
+from fenceline.faults.built.firewall import BlockedPeers, BlockedPort
+from fenceline.faults.built.links import LossyLink, LostLinks
+from fenceline.faults.built.loads import StressLoads
+from fenceline.faults.built.packets import DroppedPackets, LargePackets, Replication
+from fenceline.faults.built.power import TickObserver
+from fenceline.faults.built.shaper import FabricShaper
 from fenceline.faults.cluster_handle import Backend
-from fenceline.faults.provisioned.cables import FabricCables
-from fenceline.faults.provisioned.firewall import BlockedPeers, BlockedPort
-from fenceline.faults.provisioned.links import LossyLink, LostLinks
-from fenceline.faults.provisioned.loads import StressLoads
-from fenceline.faults.provisioned.packets import DroppedPackets, LargePackets, Replication
-from fenceline.faults.provisioned.power import TickObserver
-from fenceline.faults.provisioned.shaper import FabricShaper
 
 
 class _Disposable:
@@ -28,4 +28,4 @@ class _FabricFilter:
     firewall, port = BlockedPeers, BlockedPort
 
 
-PROVISIONED = Backend(TickObserver(), _Disposable(), StressLoads(), _FabricFilter(), FabricShaper())
+BUILT = Backend(TickObserver(), _Disposable(), StressLoads(), _FabricFilter(), FabricShaper())

@@ -10,9 +10,9 @@ from typing import Any
 from fenceline.core.errors import FaultError, FencelineError
 from fenceline.core.wait import Deadline
 from fenceline.faults.boot import has_kernel
+from fenceline.faults.built.packets import SwitchRules
 from fenceline.faults.cluster_handle import ClusterHandle
 from fenceline.faults.network.sampling_error import tolerance_percent
-from fenceline.faults.provisioned.packets import SwitchRules
 from fenceline.machines.network.measurement import Watch
 from fenceline.model.addressing import address
 from fenceline.model.topology_fields import LinkQuality
