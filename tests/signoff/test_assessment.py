@@ -8,9 +8,9 @@ from functools import partial
 import pytest
 
 from fenceline.core.errors import FencelineError
+from fenceline.scenario.cluster_provenance import OVERRIDES
 from fenceline.scenario.gates import Gate
 from fenceline.scenario.live_plan import note_skipped
-from fenceline.scenario.provenance import OVERRIDES
 from fenceline.signoff.subject import REQUIREMENTS
 from tests.judge.logs import Log, green
 from tests.signoff import helpers

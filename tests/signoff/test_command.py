@@ -10,8 +10,8 @@ import pytest
 from fenceline.cli import main
 from fenceline.core.errors import FencelineError
 from fenceline.model.run_folder import read_run_facts
+from fenceline.scenario.cluster_provenance import OVERRIDES
 from fenceline.scenario.gates import Gate
-from fenceline.scenario.provenance import OVERRIDES
 from fenceline.signoff import page
 from fenceline.signoff.assessment import assess
 from fenceline.signoff.saved_runs import runs_in

@@ -171,8 +171,6 @@ class StackModel(StackTiming):
     heartbeat_kbit: ClassVar[int] = 20
     #: The kind of traffic (``fenceline.faults.network.traffic``) that carries the heartbeats, or "" if there is none.
     packets: ClassVar[str] = ""
-    #: The timeout in seconds for starting or stopping a resource.
-    action_timeout_s: ClassVar[float] = 40.0
     #: The daemons that a fault may kill, each with its process name for ``pgrep -x`` (at most 15 characters).
     known_daemons: ClassVar[Mapping[str, str]] = {}
     #: Daemons whose loss does not affect a member.

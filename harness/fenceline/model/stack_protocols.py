@@ -5,12 +5,10 @@ from __future__ import annotations
 from collections.abc import Callable, Collection, Mapping
 from dataclasses import dataclass
 from functools import cache
-from typing import TYPE_CHECKING, Any, Protocol, cast, runtime_checkable
+from typing import Any, Protocol, cast, runtime_checkable
 
+from fenceline.model.stack_timing import StackTiming
 from fenceline.model.topology_view import TopologyView
-
-if TYPE_CHECKING:
-    from fenceline.model.stack import StackModel
 
 #: After so many failed attempts, a stack gives up fencing a node. It is Pacemaker's default of stonith-max-attempts.
 DEFAULT_FENCING_ATTEMPTS = 10
@@ -145,7 +143,7 @@ def missing_members(model: type) -> list[str]:
 
 @dataclass(frozen=True)
 class _NoResourceManager:
-    stack: StackModel
+    stack: StackTiming
     max_fencing_attempts: float = DEFAULT_FENCING_ATTEMPTS
     ports_on_every_member: frozenset[int] = frozenset()
     kept_stopped: frozenset[str] = frozenset()
@@ -178,31 +176,31 @@ def _manages_resources(model: type) -> bool:
     return hasattr(model, "monitor_s")  # the judge asks for each status, and isinstance would compute every property
 
 
-def resource_manager(stack: StackModel) -> ManagesResources:
+def resource_manager(stack: StackTiming) -> ManagesResources:
     """Return ``stack`` if it has a resource manager, and otherwise what holds without one."""
     return cast(ManagesResources, stack) if _manages_resources(type(stack)) else _NoResourceManager(stack)
 
 
-def clears_failures(stack: StackModel, topology: TopologyView, service: str) -> bool:
+def clears_failures(stack: StackTiming, topology: TopologyView, service: str) -> bool:
     """See ``ClearsFailures``."""
     return isinstance(stack, ClearsFailures) and stack.clears_failures(topology, service)
 
 
-def usual_start_attempts(stack: StackModel, topology: TopologyView, service: str) -> int:
+def usual_start_attempts(stack: StackTiming, topology: TopologyView, service: str) -> int:
     """Return two if failures expire, because the first start may have come before the storage was ready. Else one."""
     return 2 if clears_failures(stack, topology, service) else 1
 
 
-def pinged_hosts(stack: StackModel) -> tuple[str, ...]:
+def pinged_hosts(stack: StackTiming) -> tuple[str, ...]:
     """See ``PingsHosts``."""
     return stack.pinged if isinstance(stack, PingsHosts) else ()
 
 
-def moved_with(stack: StackModel, topology: TopologyView, service: str) -> tuple[str, ...]:
+def moved_with(stack: StackTiming, topology: TopologyView, service: str) -> tuple[str, ...]:
     """See ``MovesTogether``."""
     return stack.moved_with(topology, service) if isinstance(stack, MovesTogether) else ()
 
 
-def fields_for_timeout(stack: StackModel, timeout_s: float) -> dict[str, float]:
+def fields_for_timeout(stack: StackTiming, timeout_s: float) -> dict[str, float]:
     """See ``Tunable``."""
     return stack.with_timeout(timeout_s) if isinstance(stack, Tunable) else {}

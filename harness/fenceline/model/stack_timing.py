@@ -2,12 +2,17 @@
 
 from __future__ import annotations
 
+from typing import ClassVar
+
 from fenceline.model.strict import Strict
 from fenceline.model.topology_view import TopologyView
 
 
 class StackTiming(Strict):
-    """A stack defines the first two. The others follow from them, unless it knows better."""
+    """A stack defines the first two properties. The others follow from them, unless it knows better."""
+
+    #: The timeout in seconds for starting or stopping a resource.
+    action_timeout_s: ClassVar[float] = 40.0
 
     @property
     def member_timeout_s(self) -> float:

@@ -24,12 +24,12 @@ from fenceline.model.variation import varied_changes
 from fenceline.model.verdict import Judgement
 from fenceline.observe.declared_records import vip_owner
 from fenceline.scenario.anchors import Anchors
+from fenceline.scenario.cluster_provenance import OVERRIDES, cluster_fingerprint
 from fenceline.scenario.ending import heal_and_recover, reason_to_skip_recovery
 from fenceline.scenario.faults import ScenarioFaults
 from fenceline.scenario.injection_points import SweepRange
 from fenceline.scenario.names import SECOND_TOPOLOGY
 from fenceline.scenario.pool import ClusterPool
-from fenceline.scenario.provenance import OVERRIDES, cluster_fingerprint
 from fenceline.scenario.roles import THE_DC, assign_roles, resolve_node
 from fenceline.scenario.run import Run
 from fenceline.scenario.settling import settle

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
 from pathlib import Path
 from typing import Any
 
@@ -11,15 +10,11 @@ from pytest_bdd.scenario import scenario_wrapper_template_registry
 
 from fenceline.attach import DRIVER as ATTACH
 from fenceline.attach.settings import FILE as ATTACH_FILE
-from fenceline.model.fingerprint import digest, file_sha256, fingerprint
-from fenceline.model.load import TopologyError, find_topology, load_topology
-from fenceline.model.topology import Topology
+from fenceline.model.fingerprint import digest, file_sha256
 from fenceline.scenario.feature_file import FeatureFile
 from fenceline.scenario.names import example_row, written_text
 from fenceline.scenario.options import option, project_of
 
-#: In ``varied_by``: the scenario itself changes its topology.
-OVERRIDES = "the scenario's overrides"
 #: The options that make a cluster differ from its files.
 _VARYING_OPTIONS = ("set", "release", "deb")
 _CODE_HASHES = pytest.StashKey[dict[Path, str]]()
@@ -68,14 +63,3 @@ def provenance_of_test(item: pytest.Item) -> dict[str, Any]:
         "varied_by": [f"--fenceline-{name}" for name in _VARYING_OPTIONS if option(config, name)],
         "attachment": attachment_hash(project_of(config).root) if is_attached else "",
     }
-
-
-def cluster_fingerprint(name: str, folders: Sequence[Path], loaded: Topology | None) -> dict[str, str]:
-    """Return the fingerprint of the topology ``name``. ``loaded`` is that topology, unless it has overrides.
-
-    It is empty if the file is valid only with the overrides.
-    """
-    try:
-        return fingerprint(loaded or load_topology(name, folders), find_topology(name, folders))
-    except (OSError, TopologyError):
-        return {}

@@ -12,8 +12,8 @@ from fenceline.core.errors import FencelineError
 from fenceline.model.verdict import Verdict
 from fenceline.report.stats import Duration, run_failover_time
 from fenceline.report.tables import failover_durations
+from fenceline.scenario.cluster_provenance import OVERRIDES
 from fenceline.scenario.live_plan import read_skipped
-from fenceline.scenario.provenance import OVERRIDES
 from fenceline.signoff.evidence import Evidence, read_evidence
 from fenceline.signoff.saved_runs import SavedRun, other_runs, runs_in, why_foreign, why_refused
 from fenceline.signoff.subject import Subject

@@ -12,7 +12,8 @@ from fenceline.attach import DRIVER as ATTACH
 from fenceline.core.paths import confined
 from fenceline.model.documents import parse_json
 from fenceline.model.run_folder import original_name, read_run_facts, read_run_file, without_repetition
-from fenceline.scenario.provenance import OVERRIDES, attachment_hash
+from fenceline.scenario.cluster_provenance import OVERRIDES
+from fenceline.scenario.provenance import attachment_hash
 from fenceline.signoff.subject import Subject
 from fenceline.signoff.suite import LIVE, RUNS
 
