@@ -21,8 +21,8 @@ from fenceline.guest.ssh import KeyPair
 from fenceline.machines.image.cloud_image import find_cloud_image
 from fenceline.machines.image.rootfs import ImageError
 from fenceline.model.guest import Guest
+from fenceline.model.installation.provision_cache import blank_form
 from fenceline.model.load import parse_topology
-from fenceline.model.provision_cache import blank_form
 
 PACKAGE = Path(fenceline.__file__).parent
 GUEST_PROGRAMS = ("guest/agent.py", "guest/lock_holder.py", "storage/drbd/watch.py", "stacks/*/membership.py")

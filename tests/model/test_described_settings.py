@@ -10,8 +10,8 @@ import yaml
 from fenceline.chaos.outcome import Outcome
 from fenceline.cli import main
 from fenceline.cli.commands import experiment
+from fenceline.model.installation.reconfiguration import reconfiguration
 from fenceline.model.load import TOPOLOGY_DIR, TopologyError, load_with_overrides
-from fenceline.model.reconfiguration import reconfiguration
 from fenceline.model.setting_paths import merged
 from fenceline.model.variation import varied_changes
 from fenceline.model.verdict import Verdict

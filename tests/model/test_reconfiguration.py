@@ -7,8 +7,8 @@ import yaml
 
 from fenceline.chaos.experiment import settings_diff
 from fenceline.config.source.tools import find_tools
+from fenceline.model.installation.reconfiguration import reconfiguration
 from fenceline.model.load import TOPOLOGY_DIR, TopologyError, load_with_overrides
-from fenceline.model.reconfiguration import reconfiguration
 from fenceline.model.saved_secrets import masked
 from fenceline.model.setting_paths import merged
 from fenceline.model.variation import varied_changes

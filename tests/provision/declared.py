@@ -8,7 +8,7 @@ from unittest import mock
 
 from fenceline.core.places import shipped
 from fenceline.model import load
-from fenceline.model.provision_cache import ProvisionResult, RunningUnit
+from fenceline.model.installation.provision_cache import ProvisionResult, RunningUnit
 from fenceline.model.topology import Topology
 
 EXAMPLE = shipped("docs") / "examples" / "etcd"

@@ -19,8 +19,8 @@ from fenceline.core.places import cache_dir
 from fenceline.core.trust import ALLOW_EXECUTABLE
 from fenceline.guest.seed import SeedDisk
 from fenceline.host import rootless
+from fenceline.model.installation.provision_cache import RESULT, ProvisionResult, read_result
 from fenceline.model.load import TopologyError, dump_topology, load_run_topology, load_topology, load_with_overrides
-from fenceline.model.provision_cache import RESULT, ProvisionResult, read_result
 from fenceline.provision import runner
 from fenceline.provision.inventory import inventory, script_environment
 

@@ -11,7 +11,7 @@ import sys
 import pytest
 
 from fenceline.core.masking import KnownSecrets, mask_error, mask_value
-from fenceline.model.provision import Provision
+from fenceline.model.installation.provision import Provision
 from fenceline.provision.user_secrets import _values_in, vault_values
 
 

@@ -33,9 +33,9 @@ from fenceline.machines.network.protocols import Networks
 from fenceline.machines.protocol import Driver, MachineSpec, Nic
 from fenceline.model.addressing import management_address
 from fenceline.model.daemon import DAEMON_KINDS
+from fenceline.model.installation.provision import Provision
+from fenceline.model.installation.provision_cache import ProvisionResult
 from fenceline.model.load import dump_topology
-from fenceline.model.provision import Provision
-from fenceline.model.provision_cache import ProvisionResult
 from fenceline.model.storage import storage_kinds_in
 from fenceline.model.topology import Topology
 from fenceline.stacks import own_files

@@ -20,7 +20,7 @@ from fenceline.guest.seed import SERVER_UPTIME_S, SeedDisk, await_uptime_command
 from fenceline.machines.image.cloud_image import copy_as_raw
 from fenceline.machines.image.guest_image import GuestImage
 from fenceline.model.addressing import harness_address
-from fenceline.model.provision_cache import RESULT, ProvisionResult, read_result
+from fenceline.model.installation.provision_cache import RESULT, ProvisionResult, read_result
 from fenceline.model.storage import scsi_storage_kind, storage_kinds_in
 from fenceline.model.topology import Topology
 

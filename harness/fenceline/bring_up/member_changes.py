@@ -10,8 +10,8 @@ from functools import partial
 
 from fenceline.cluster.cluster import Cluster
 from fenceline.core.errors import CommandFailed, FaultError, FencelineError
-from fenceline.model.configuration import Command
-from fenceline.model.reconfiguration import configurations, full_path
+from fenceline.model.installation.configuration import Command
+from fenceline.model.installation.reconfiguration import configurations, full_path
 
 NO_EFFECT = "the variation had no effect"
 _COMMAND_TIMEOUT_S, _READ_TIMEOUT_S, _EFFECT_TIMEOUT_S = 600.0, 30.0, 60.0

@@ -11,7 +11,7 @@ from pathlib import Path
 from fenceline.core.masking import KnownSecrets, Secrets
 from fenceline.model.event_masking import secrets_of_run
 from fenceline.model.host_access import project_files
-from fenceline.model.provision_cache import read_result
+from fenceline.model.installation.provision_cache import read_result
 from fenceline.model.topology import Topology
 
 #: Configuration files are small. These limits keep the search of an application's folder short.

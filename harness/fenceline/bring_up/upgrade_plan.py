@@ -12,13 +12,13 @@ from fenceline.bring_up.member_changes import Settings
 from fenceline.core.errors import FaultError
 from fenceline.guest.seed import SeedDisk
 from fenceline.machines.image.rootfs import deb_files
-from fenceline.model.configuration import CIB_FILE, Command, Files
+from fenceline.model.installation.configuration import CIB_FILE, Command, Files
+from fenceline.model.installation.reconfiguration import Reconfiguration, configurations, full_path, reconfiguration
+from fenceline.model.installation.supplied_files import supplied_files
+from fenceline.model.installation.variation_fields import Variation
 from fenceline.model.load import TopologyError, as_varied, parse_topology
-from fenceline.model.reconfiguration import Reconfiguration, configurations, full_path, reconfiguration
 from fenceline.model.storage import storage_kinds_in
-from fenceline.model.supplied_files import supplied_files
 from fenceline.model.topology import Topology
-from fenceline.model.variation_fields import Variation
 from fenceline.stacks.base import make_stack
 from fenceline.stacks.own_files import fill_placeholders
 

@@ -12,7 +12,7 @@ from fenceline.cluster.cluster import Cluster
 from fenceline.core.errors import FaultError
 from fenceline.guest.seed import SeedDisk
 from fenceline.model.event import SettingsRead
-from fenceline.model.reconfiguration import Reconfiguration, configurations, full_path, reconfiguration
+from fenceline.model.installation.reconfiguration import Reconfiguration, configurations, full_path, reconfiguration
 from fenceline.model.saved_secrets import masked
 from fenceline.model.setting_paths import leaves
 from fenceline.model.units import parse_duration

@@ -19,8 +19,8 @@ from fenceline.chaos.campaign_store import Episode
 from fenceline.chaos.outcome import Outcome
 from fenceline.chaos.random_stream import RandomStream
 from fenceline.chaos.schedule import Schedule, check_schedule, dump_schedule, topology_of
-from fenceline.model.described_settings import only_describes
-from fenceline.model.reconfiguration import reconfiguration
+from fenceline.model.installation.described_settings import only_describes
+from fenceline.model.installation.reconfiguration import reconfiguration
 from fenceline.model.saved_secrets import masked
 from fenceline.model.topology import Topology
 from fenceline.model.variation import varied_changes

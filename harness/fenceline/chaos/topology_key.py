@@ -9,7 +9,7 @@ from typing import Any
 import yaml
 
 from fenceline.model.guest import resolve_guest_paths
-from fenceline.model.provision_cache import file_hashes, input_files
+from fenceline.model.installation.provision_cache import file_hashes, input_files
 from fenceline.model.saved_secrets import masked
 from fenceline.model.topology import Topology
 

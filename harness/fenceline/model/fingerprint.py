@@ -14,9 +14,9 @@ from pathlib import Path
 
 from fenceline.model.documents import read_mapping
 from fenceline.model.host_access import host_paths, is_inside
+from fenceline.model.installation.provision import provision_store
+from fenceline.model.installation.provision_cache import files_below, input_files, read_result, tree_hash
 from fenceline.model.load import TopologyError
-from fenceline.model.provision import provision_store
-from fenceline.model.provision_cache import files_below, input_files, read_result, tree_hash
 from fenceline.model.saved_secrets import masked
 from fenceline.model.topology import Topology
 

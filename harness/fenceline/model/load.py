@@ -31,22 +31,22 @@ from fenceline.model.host_access import (
     project_files,
     provisioning_rights,
 )
-from fenceline.model.named_files import is_yaml, named_files, near_misses, yaml_files_near
-from fenceline.model.probes import unprobed_services
-from fenceline.model.project_files import with_all_sources
-from fenceline.model.provision_cache import (
+from fenceline.model.installation.provision_cache import (
     blank_form,
     provision_key,
     read_result,
     with_default_memory,
 )
-from fenceline.model.provisioned_services import describe_cluster
+from fenceline.model.installation.provisioned_services import describe_cluster
+from fenceline.model.installation.variation_fields import OWN_NAMES
+from fenceline.model.named_files import is_yaml, named_files, near_misses, yaml_files_near
+from fenceline.model.probes import unprobed_services
+from fenceline.model.project_files import with_all_sources
 from fenceline.model.run_folder import run_file, upgraded_topology
 from fenceline.model.setting_paths import merged, override
 from fenceline.model.topology import Topology
 from fenceline.model.topology_errors import topology_errors_text
 from fenceline.model.topology_fields import TopologyFields
-from fenceline.model.variation_fields import OWN_NAMES
 
 #: The folder of the shipped topologies.
 TOPOLOGY_DIR = shipped("topologies")

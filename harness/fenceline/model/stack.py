@@ -121,7 +121,7 @@ class StackModel(StackTiming):
 
     Each kind adds its own timing fields, and has ``quorum`` either as a field or as a property that returns
     ``NO_QUORUM``. It must define ``problems``, ``make`` and the first two timeouts of ``StackTiming``. All else is
-    optional: see ``fenceline.model.stack_protocols`` and ``fenceline.model.configuration``.
+    optional: see ``fenceline.model.stack_protocols`` and ``fenceline.model.installation.configuration``.
     """
 
     kind: str

@@ -19,7 +19,8 @@ from fenceline.model.fencing import Fencing
 from fenceline.model.filesystems import CLUSTER_FILESYSTEMS
 from fenceline.model.guest import Guest
 from fenceline.model.hardware import HARDWARE, CpuCost, Hardware, HardwareName
-from fenceline.model.provision import OWN_CLIENT, Provision
+from fenceline.model.installation.provision import OWN_CLIENT, Provision
+from fenceline.model.installation.variation_fields import Variation
 from fenceline.model.service import Filesystem, Service
 from fenceline.model.stack import STACKS, StackModel, default_stack
 from fenceline.model.storage import Disk, StorageKind, storage_kinds, storage_kinds_in, storage_model
@@ -27,7 +28,6 @@ from fenceline.model.strict import Name, NodeName, SingleLine, Strict
 from fenceline.model.topology_view import NetworkRole, NodeRole
 from fenceline.model.units import Bandwidth, Duration, MillisecondSetting, Size
 from fenceline.model.upgrade import Upgrade
-from fenceline.model.variation_fields import Variation
 from fenceline.model.virtual_machines import virtual_machine_packages
 
 # Both sections are built from the installed plug-ins, so a type checker sees only what all plug-ins have in common.

@@ -7,7 +7,7 @@ from typing import Any
 from pydantic import Field, SerializerFunctionWrapHandler, model_serializer
 
 from fenceline.model.guest import Guest
-from fenceline.model.variation_fields import Variation
+from fenceline.model.installation.variation_fields import Variation
 
 
 class Upgrade(Guest):

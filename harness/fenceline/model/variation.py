@@ -16,14 +16,14 @@ from typing import Any
 import yaml
 
 from fenceline.core.errors import FencelineError
-from fenceline.model.described_settings import is_configuration, only_describes
 from fenceline.model.documents import parse_yaml
+from fenceline.model.installation.described_settings import is_configuration, only_describes
+from fenceline.model.installation.provision_cache import is_variable_used
+from fenceline.model.installation.reconfiguration import implied_description, reconfiguration
+from fenceline.model.installation.variation_fields import FILE_PLACE, OWN_NAMES
 from fenceline.model.load import TopologyError, find_topology, load_with_overrides, read_topology_file
-from fenceline.model.provision_cache import is_variable_used
-from fenceline.model.reconfiguration import implied_description, reconfiguration
 from fenceline.model.setting_paths import leaves, merged, override
 from fenceline.model.topology import Topology
-from fenceline.model.variation_fields import FILE_PLACE, OWN_NAMES
 
 _Changes = dict[str, Any]
 _VARIABLE = "provision.variables."
@@ -38,7 +38,7 @@ def varied_changes(
 
     Raises:
         TopologyError: If there is no such topology, or a setting is malformed, leads through a missing list item, or
-            would not reach the cluster (see ``fenceline.model.described_settings``).
+            would not reach the cluster (see ``fenceline.model.installation.described_settings``).
     """
     if not (changes or settings):
         return changes

@@ -1,6 +1,7 @@
 """Boots blank machines, lets the user's playbook or script build the cluster, and puts the disks into the cache.
 
-The work is done in a draft folder, which one rename turns into the result. See ``fenceline.model.provision_cache``.
+The work is done in a draft folder, which one rename turns into the result.
+See ``fenceline.model.installation.provision_cache``.
 """
 
 from __future__ import annotations
@@ -38,9 +39,9 @@ from fenceline.machines.image.guest_image import DRAFT_PREFIX, builder_lock, rem
 from fenceline.machines.kinds import BootsDisks, WritesRootDisks, kinds_with
 from fenceline.machines.protocol import Power
 from fenceline.model.addressing import harness_address
-from fenceline.model.provision import Provision, provision_store
-from fenceline.model.provision_cache import RESULT, ProvisionResult, file_hashes, input_files, read_result
-from fenceline.model.supplied_files import KEPT_FILES
+from fenceline.model.installation.provision import Provision, provision_store
+from fenceline.model.installation.provision_cache import RESULT, ProvisionResult, file_hashes, input_files, read_result
+from fenceline.model.installation.supplied_files import KEPT_FILES
 from fenceline.model.topology import Topology
 from fenceline.observe.log import EventLog
 from fenceline.provision import mirror_proxy

@@ -7,8 +7,8 @@ from pathlib import Path
 from fenceline.bring_up.on_demand import run_provision
 from fenceline.core.progress import LineWriter
 from fenceline.machines.image.guest_image import ensure_image, remove_tree
+from fenceline.model.installation.provision_cache import blank_form, provision_key
 from fenceline.model.load import parse_topology
-from fenceline.model.provision_cache import blank_form, provision_key
 
 
 def check_image(image: Path, firmware: str, progress: LineWriter) -> None:

@@ -28,8 +28,8 @@ from fenceline.guest.cloud_init import login_user
 from fenceline.host import process
 from fenceline.machines.network.protocols import HostNetworks
 from fenceline.model.addressing import address
-from fenceline.model.provision import Provision
-from fenceline.model.provision_cache import input_files, tree_hash
+from fenceline.model.installation.provision import Provision
+from fenceline.model.installation.provision_cache import input_files, tree_hash
 from fenceline.provision.inventory import inventory, script_environment
 
 #: The file on the first member through which a script's ssh reaches the other machines.

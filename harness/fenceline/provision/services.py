@@ -24,9 +24,9 @@ from fenceline.config.formats.patroni import primary_port, superuser
 from fenceline.core.terminal import one_line
 from fenceline.model.addressing import address, service_subnet, with_ipv6
 from fenceline.model.filesystems import CLUSTER_FILESYSTEMS
+from fenceline.model.installation.provision import OWN_CLIENT
+from fenceline.model.installation.provisioned_services import DATABASE_PROBES
 from fenceline.model.probes import UNCONFIRMED
-from fenceline.model.provision import OWN_CLIENT
-from fenceline.model.provisioned_services import DATABASE_PROBES
 from fenceline.model.storage import storage_kinds, storage_kinds_in
 from fenceline.model.topology_fields import TopologyFields
 

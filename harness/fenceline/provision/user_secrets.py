@@ -20,8 +20,8 @@ from fenceline.cluster.logs import print_files
 from fenceline.core.masking import Secrets
 from fenceline.core.paths import create_file
 from fenceline.core.places import cache_dir
-from fenceline.model.provision import Provision
-from fenceline.model.provision_cache import input_files
+from fenceline.model.installation.provision import Provision
+from fenceline.model.installation.provision_cache import input_files
 from fenceline.model.saved_secrets import secrets_in
 
 #: An encrypted file or ``!vault`` value (Ansible's documentation, "Format of files encrypted with Ansible Vault").

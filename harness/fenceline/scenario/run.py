@@ -48,8 +48,8 @@ from fenceline.model.event import (
     trace_hash,
 )
 from fenceline.model.host_access import project_files
+from fenceline.model.installation.provision_cache import read_result
 from fenceline.model.private_files import CAPTURES, CONSOLES, SECRETS_FILE, make_private_folder, private_folder
-from fenceline.model.provision_cache import read_result
 from fenceline.model.run_folder import record_name, run_hashes
 from fenceline.model.run_migration import RUNS
 from fenceline.model.saved_secrets import hide, masked

@@ -18,8 +18,8 @@ from fenceline.guest.seed import SeedDisk
 from fenceline.model.addressing import bmc_address, management_address, pdu_address
 from fenceline.model.documents import read_text
 from fenceline.model.fencing import BMC_USER
+from fenceline.model.installation.supplied_files import supplied_folder
 from fenceline.model.strict import NODE_NAME
-from fenceline.model.supplied_files import supplied_folder
 from fenceline.model.topology import Topology
 
 CIB, COROSYNC, FILES, SETUP, REPAIR = "cib.xml", "corosync.conf", "files", "setup.sh", "repair.sh"

@@ -19,8 +19,8 @@ from fenceline.cli.commands.chaos import checked_schedule
 from fenceline.core.project import current_project
 from fenceline.faults import make_fault
 from fenceline.model.documents import parse_yaml
+from fenceline.model.installation.provision import Provision
 from fenceline.model.load import dump_topology, load_topology
-from fenceline.model.provision import Provision
 from fenceline.model.stored_data import FormatError
 from tests.chaos.migrations.saved_files import SAVED, change_topology
 

@@ -9,7 +9,7 @@ from benchmarks.budget_formula import VARIANTS, pacemaker
 from fenceline.config.source.pcs_commands import changed_cib
 from fenceline.config.source.tool_readers import refusals
 from fenceline.core.errors import FencelineError
-from fenceline.model import cib_changes as changes
+from fenceline.model.installation import cib_changes as changes
 from tests.config.adopt.runnable_helpers import adopt
 from tests.config.source.tools_helpers import TOOLS, in_image
 

@@ -15,15 +15,15 @@ from fenceline.bring_up.member_changes import is_same_value
 from fenceline.bring_up.upgrade_plan import UpgradePlan, stated_settings, upgrade_plan
 from fenceline.core.errors import FencelineError
 from fenceline.core.masking import mask
-from fenceline.model.configuration import CIB_FILE
-from fenceline.model.described_settings import is_configuration, only_describes
 from fenceline.model.host_access import host_paths
+from fenceline.model.installation.configuration import CIB_FILE
+from fenceline.model.installation.described_settings import is_configuration, only_describes
+from fenceline.model.installation.provision_cache import file_hashes, input_files, tree_hash
+from fenceline.model.installation.reconfiguration import Reconfiguration, configurations, full_path, reconfiguration
+from fenceline.model.installation.supplied_files import supplied_files
 from fenceline.model.load import TopologyError
-from fenceline.model.provision_cache import file_hashes, input_files, tree_hash
-from fenceline.model.reconfiguration import Reconfiguration, configurations, full_path, reconfiguration
 from fenceline.model.saved_secrets import masked
 from fenceline.model.setting_paths import leaves
-from fenceline.model.supplied_files import supplied_files
 from fenceline.model.topology import Topology
 from fenceline.report.changes import flat_settings
 

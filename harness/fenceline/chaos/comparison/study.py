@@ -17,8 +17,8 @@ from fenceline.chaos.comparison.runs import Session, collect
 from fenceline.chaos.experiment import trial_seed
 from fenceline.core.distribution import DISTRIBUTION
 from fenceline.core.paths import replace_file
+from fenceline.model.installation.provision_cache import tree_hash
 from fenceline.model.private_files import make_private_folder
-from fenceline.model.provision_cache import tree_hash
 from fenceline.model.setting_paths import merged
 from fenceline.model.topology import Topology
 

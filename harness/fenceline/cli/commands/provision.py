@@ -17,7 +17,7 @@ from fenceline.core.project import current_project
 from fenceline.core.terminal import printable
 
 if TYPE_CHECKING:
-    from fenceline.model.provision_cache import ProvisionResult
+    from fenceline.model.installation.provision_cache import ProvisionResult
     from fenceline.model.topology import Topology
 
 _MACHINE_FIELDS = ("name", "nodes", "networks", "storage", "fencing", "guest")
@@ -35,8 +35,8 @@ def provision(args: argparse.Namespace) -> int:
     from fenceline.bring_up.on_demand import run_provision
     from fenceline.core.masking import mask
     from fenceline.core.paths import write_output
+    from fenceline.model.installation.provision_cache import read_result
     from fenceline.model.load import load_blank_topology, stable_name
-    from fenceline.model.provision_cache import read_result
 
     folders = current_project().topologies
     if args.feature and Path(args.feature).exists():

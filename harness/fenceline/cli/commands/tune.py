@@ -23,7 +23,7 @@ from fenceline.core.clock import HOST_CLOCK
 from fenceline.core.paths import confined, replace_file
 from fenceline.core.project import Project, current_project
 from fenceline.machines.drivers import repeatable_driver
-from fenceline.model.described_settings import only_describes
+from fenceline.model.installation.described_settings import only_describes
 from fenceline.model.load import name_for_schedules
 from fenceline.model.stack_protocols import fields_for_timeout
 from fenceline.model.topology import Topology

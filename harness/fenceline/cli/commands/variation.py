@@ -16,9 +16,9 @@ from fenceline.core.progress import Progress
 from fenceline.core.project import Project
 from fenceline.core.trust import ALLOW_EXECUTABLE, ALLOW_PATH
 from fenceline.model.documents import read_text
+from fenceline.model.installation.variation_fields import FILE_PLACE
 from fenceline.model.load import load_with_overrides
 from fenceline.model.variation import varied_changes
-from fenceline.model.variation_fields import FILE_PLACE
 
 
 def variation_settings(args: argparse.Namespace) -> list[str]:

@@ -48,9 +48,9 @@ from fenceline.config.source.failover_budget import Durations, failover_budget, 
 from fenceline.config.source.placement import allowed_nodes, is_leftover, units_on_replicas
 from fenceline.config.source.source_config import SourceConfig
 from fenceline.core.errors import FencelineError
-from fenceline.model import cib_changes as changes
 from fenceline.model.addressing import address
 from fenceline.model.hardware import HARDWARE
+from fenceline.model.installation import cib_changes as changes
 from fenceline.model.topology import Topology
 from fenceline.model.units import format_duration
 from fenceline.stacks.state import ClusterState

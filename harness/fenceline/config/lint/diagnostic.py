@@ -22,7 +22,7 @@ from typing import Literal, cast
 from fenceline.config.formats.source import Location
 from fenceline.config.source.source_config import CibConfig, SourceConfig
 from fenceline.core.registry import Registry
-from fenceline.model.cib_changes import Change
+from fenceline.model.installation.cib_changes import Change
 
 # Values for ``shown_by``, the scenario that demonstrates a problem on a running cluster. ``fenceline adopt``
 # picks the scenarios that it generates by matching words in these texts.

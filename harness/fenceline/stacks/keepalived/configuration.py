@@ -13,7 +13,7 @@ from typing import Any
 
 from fenceline.core import block_text
 from fenceline.core.block_text import Statement
-from fenceline.model.configuration import Configuration, Files, Shell
+from fenceline.model.installation.configuration import Configuration, Files, Shell
 from fenceline.model.units import format_duration
 from fenceline.stacks.keepalived.settings import settings_of
 

@@ -10,7 +10,7 @@ from fenceline.model.topology_view import TopologyView
 from fenceline.stacks.keepalived.settings import Extra, KeepalivedSettings
 
 if TYPE_CHECKING:
-    from fenceline.model.configuration import Configuration
+    from fenceline.model.installation.configuration import Configuration
     from fenceline.model.topology import Topology
 
 __all__ = ["Extra", "Keepalived"]  # Extra.__module__ names this module, so pickle looks for it here

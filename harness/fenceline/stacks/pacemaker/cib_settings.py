@@ -11,7 +11,7 @@ import re
 from collections.abc import Iterator, Mapping
 from xml.etree import ElementTree as ET
 
-from fenceline.model import cib_changes as changes
+from fenceline.model.installation import cib_changes as changes
 
 _SECTIONS = {
     "properties": "crm_config/cluster_property_set",

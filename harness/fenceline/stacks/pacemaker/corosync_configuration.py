@@ -7,7 +7,7 @@ from collections.abc import Iterator, Mapping
 from typing import Any
 
 from fenceline.core import block_text
-from fenceline.model.configuration import Configuration, Files, Shell
+from fenceline.model.installation.configuration import Configuration, Files, Shell
 from fenceline.model.units import format_duration
 from fenceline.stacks.pacemaker.settings import settings_of
 

@@ -11,7 +11,7 @@ from fenceline.model.virtual_machines import is_virtual_machine
 from fenceline.stacks.pacemaker.settings import PacemakerSettings
 
 if TYPE_CHECKING:
-    from fenceline.model.configuration import Configuration
+    from fenceline.model.installation.configuration import Configuration
     from fenceline.model.topology import Topology
 
 

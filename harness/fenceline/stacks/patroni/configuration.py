@@ -11,7 +11,7 @@ from typing import Any, cast
 import yaml
 
 from fenceline.core.block_text import Replacement, replaced
-from fenceline.model.configuration import Command, Configuration, Files, Shell
+from fenceline.model.installation.configuration import Command, Configuration, Files, Shell
 from fenceline.model.setting_paths import leaves, merged
 from fenceline.stacks.patroni.config import api_command
 from fenceline.stacks.patroni.settings import API, CURL, PatroniSettings

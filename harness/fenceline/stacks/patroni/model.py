@@ -10,7 +10,7 @@ from fenceline.model.topology_view import TopologyView
 from fenceline.stacks.patroni.settings import PatroniSettings
 
 if TYPE_CHECKING:
-    from fenceline.model.configuration import Configuration
+    from fenceline.model.installation.configuration import Configuration
     from fenceline.model.topology import Topology
 
 

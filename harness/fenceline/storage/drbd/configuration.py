@@ -7,7 +7,7 @@ from collections.abc import Iterator, Mapping
 
 from fenceline.core import block_text
 from fenceline.core.block_text import Replacement, Statement
-from fenceline.model.configuration import Configuration, Files, Shell
+from fenceline.model.installation.configuration import Configuration, Files, Shell
 
 _SECTIONS = ("net", "disk", "options", "handlers")
 _NET_FIELDS = ("protocol", "after_sb_0pri", "after_sb_1pri", "after_sb_2pri")

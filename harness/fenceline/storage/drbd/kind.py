@@ -22,7 +22,7 @@ from fenceline.storage.drbd.model import Drbd
 
 if TYPE_CHECKING:
     from fenceline.guest.seed import SeedDisk
-    from fenceline.model.configuration import Configuration
+    from fenceline.model.installation.configuration import Configuration
     from fenceline.model.topology import Filesystem, Topology
 
 _WATCH = Path(__file__).with_name("watch.py")

@@ -13,7 +13,7 @@ from fenceline.config.formats.cib.values import is_true
 from fenceline.config.formats.cib.view import Primitive
 from fenceline.config.lint.diagnostic import SHOWN_BY_HANG, SHOWN_BY_MOVE, SHOWN_BY_REJOIN, Diagnostic
 from fenceline.config.source.failover_budget import nfs_grace_s
-from fenceline.model import cib_changes as changes
+from fenceline.model.installation import cib_changes as changes
 
 _UNIT = "systemd:nfs-server"
 

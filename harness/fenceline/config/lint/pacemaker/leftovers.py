@@ -18,7 +18,7 @@ from fenceline.config.lint.diagnostic import (
     rule,
 )
 from fenceline.config.source.source_config import CibConfig, SourceConfig
-from fenceline.model import cib_changes as changes
+from fenceline.model.installation import cib_changes as changes
 
 
 def _has_expired(constraint: Element) -> bool:

@@ -7,7 +7,7 @@ from collections.abc import Iterator
 from fenceline.config.lint.diagnostic import SHOWN_BY_PARTITION, Diagnostic, cib_rule, diagnostic_at
 from fenceline.config.lint.pacemaker.misspelled_options import VALID_VALUES, misspelled_options
 from fenceline.config.source.source_config import CibConfig
-from fenceline.model import cib_changes as changes
+from fenceline.model.installation import cib_changes as changes
 
 
 @cib_rule(

@@ -14,7 +14,7 @@ from fenceline.config.lint.diagnostic import SHOWN_BY_KILL, SHOWN_BY_TAKEOVER, D
 from fenceline.config.lint.pacemaker.constraints.prerequisites import HELPER_AGENTS, is_mandatory_order
 from fenceline.config.source.agent_catalog import ADDRESS_AGENTS, STORAGE_AGENTS, WEB_SERVER
 from fenceline.config.source.source_config import CibConfig, SourceConfig
-from fenceline.model import cib_changes as changes
+from fenceline.model.installation import cib_changes as changes
 
 #: Roles that match any instance. "Unpromoted" is not one: a read-only address may follow those instances on purpose.
 ANY_ROLE = ("", "started")

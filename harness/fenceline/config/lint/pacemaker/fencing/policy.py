@@ -30,7 +30,7 @@ from fenceline.config.source.fence_devices import (
 )
 from fenceline.config.source.placement import allowed_nodes, location_scores, nothing_may_run
 from fenceline.config.source.source_config import CibConfig, SourceConfig
-from fenceline.model import cib_changes as changes
+from fenceline.model.installation import cib_changes as changes
 
 _EXCESSIVE_DELAY_S = 60.0  # Delays of 5 to 30 s are usual.
 #: Agents that do not wait for the power to go off.

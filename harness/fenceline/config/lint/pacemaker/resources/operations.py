@@ -24,7 +24,7 @@ from fenceline.config.source.agent_catalog import LONG_MONITOR_INTERVALS_S, STOR
 from fenceline.config.source.custom_agents import minimum_timeout_s
 from fenceline.config.source.failover_budget import MAX_MONITOR_INTERVAL_S, budget_text
 from fenceline.config.source.source_config import CibConfig, SourceConfig
-from fenceline.model import cib_changes as changes
+from fenceline.model.installation import cib_changes as changes
 
 #: A migration-threshold this large is never reached in practice.
 _UNREACHABLE_THRESHOLD = 1000

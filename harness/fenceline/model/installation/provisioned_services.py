@@ -7,7 +7,7 @@ from collections.abc import Mapping
 from typing import Any
 
 from fenceline.model.guarantees import DATABASE_PROTOCOLS
-from fenceline.model.provision_cache import ProvisionResult, RunningUnit
+from fenceline.model.installation.provision_cache import ProvisionResult, RunningUnit
 from fenceline.model.stack import STACKS
 from fenceline.model.topology import Topology
 

@@ -10,13 +10,13 @@ from dataclasses import dataclass, field
 from typing import Any
 
 from fenceline.core.masking import mask
-from fenceline.model.configuration import Command, Configuration, Files, HasConfiguration
-from fenceline.model.described_settings import only_describes, remedy
+from fenceline.model.installation.configuration import Command, Configuration, Files, HasConfiguration
+from fenceline.model.installation.described_settings import only_describes, remedy
+from fenceline.model.installation.supplied_files import supplied_files
+from fenceline.model.installation.variation_fields import OWN_NAMES
 from fenceline.model.saved_secrets import masked
 from fenceline.model.storage import storage_kinds_in
-from fenceline.model.supplied_files import supplied_files
 from fenceline.model.topology import Topology
-from fenceline.model.variation_fields import OWN_NAMES
 
 
 def configurations(topology: Topology) -> list[Configuration]:

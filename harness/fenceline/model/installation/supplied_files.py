@@ -6,8 +6,8 @@ import json
 from pathlib import Path
 
 from fenceline.core.paths import confined
-from fenceline.model.configuration import CIB_FILE
 from fenceline.model.documents import read_text
+from fenceline.model.installation.configuration import CIB_FILE
 from fenceline.model.topology import Topology
 
 #: The file in a provisioned cluster's folder with {member: {path: text}}.

@@ -21,7 +21,7 @@ from fenceline.core.cache import has_sizes
 from fenceline.core.distribution import DISTRIBUTION
 from fenceline.core.places import cache_dir
 from fenceline.model.guest import CLOUD_KEY_PREFIX
-from fenceline.model.provision import OWN_CLIENT, Provision
+from fenceline.model.installation.provision import OWN_CLIENT, Provision
 from fenceline.model.stack import default_stack
 from fenceline.model.strict import Strict
 from fenceline.model.topology import Topology
@@ -30,7 +30,7 @@ RESULT = "result.json"
 _FORMAT = 6  # increase it when the layout of a result, or what discovery writes into it, changes
 _MEMBER_MEMORY = "1G"  # with 512M, the kernel kills Corosync when pcsd runs too
 _CLOUD_IMAGE_MEMORY = "2G"  # Enterprise Linux 9 asks for up to 1.5 GiB, before any cluster software
-_RECIPE = Path(__file__).parents[1] / "machines" / "recipe"
+_RECIPE = Path(__file__).parents[2] / "machines" / "recipe"
 #: What a project has beside a playbook in its top folder. Hidden folders there are left out too.
 _PROJECT_FILES = (
     "features",

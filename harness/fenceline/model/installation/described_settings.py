@@ -2,7 +2,7 @@
 
 Such a cluster is built by the user's playbook (``provision``), or from the user's files (``stack.config``). Its
 topology says what the judge expects of it, and a change of ``stack.token`` there does not reach corosync.conf.
-Only a variation does: see ``fenceline.model.reconfiguration``.
+Only a variation does: see ``fenceline.model.installation.reconfiguration``.
 """
 
 from __future__ import annotations
