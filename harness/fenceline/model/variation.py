@@ -120,7 +120,10 @@ def _checked(name: str, project_folders: Sequence[Path], changes: _Changes) -> _
 
     The variation keeps only those settings that can be read back. The installer takes care of the others.
     """
-    topology = load_with_overrides(name, project_folders, changes, "the variation")
+    try:
+        topology = load_with_overrides(name, project_folders, changes, "the variation")
+    except TopologyError:  # the caller loads it too, and can say where the value comes from
+        return changes
     if topology.is_blank:  # the caller provisions it, and asks again
         return changes
     try:

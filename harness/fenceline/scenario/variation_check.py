@@ -6,7 +6,7 @@ from collections.abc import Sequence
 
 import pytest
 
-from fenceline.model.load import TopologyError
+from fenceline.model.load import TopologyError, load_with_overrides
 from fenceline.model.variation import varied_changes
 from fenceline.scenario.feature_file import steps_of
 from fenceline.scenario.options import option, project_of
@@ -18,7 +18,9 @@ def variation_problem(config: pytest.Config, scenarios: Sequence[pytest.Item]) -
     try:
         topologies = {repr(given): given for item in scenarios if (given := given_topology(steps_of(item)))}
         for name, _, changes in topologies.values():
-            varied_changes(name, project_of(config).topologies, changes, option(config, "set"))
+            folders = project_of(config).topologies
+            varied = varied_changes(name, folders, changes, option(config, "set"))
+            load_with_overrides(name, folders, varied, "the variation")
     except TopologyError as error:
         return str(error)
     return None

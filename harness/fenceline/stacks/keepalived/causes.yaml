@@ -21,6 +21,9 @@ persistence:
   try:
   - {"*.persistence_timeout": 0}
 no-monitor: {}
+monitor-shallow:
+  is_symptom: true
+  purpose: A check that only looks for the process succeeds while the application hangs.
 monitor-slow:
   is_symptom: true
   purpose: The interval and `fall` keep one failed check from moving the address.

@@ -58,7 +58,7 @@ class KeepalivedDiagnosis(Diagnosis):
             yield Wait(Span(check.t_ns, until_takeover.end_ns), self._stayed_master(check), is_obstacle=True)
         if record and (owner in hit or (not hit and failure.service in record.impact.disturbed)):
             unnoticed = Span(since.start_ns, first_ns(filter(None, (check, has_left)))) & until_takeover
-            yield Wait(unnoticed, self._unnoticed(failure.fault_name(record), check))
+            yield Wait(unnoticed, self._unnoticed(failure.fault_name(record), check, unnoticed.seconds))
 
     def _without_master(self) -> Iterator[Wait]:
         """Yield the downtime in which no running director had the address."""
@@ -173,7 +173,7 @@ class KeepalivedDiagnosis(Diagnosis):
         settings = listed(self._instance("nopreempt", "preempt_delay"), weight)
         return Cause("no-preemption", f"{text} to {priority}, and the backup did not preempt it", settings)
 
-    def _unnoticed(self, fault: str, check: Decision | None) -> Cause:
+    def _unnoticed(self, fault: str, check: Decision | None, seconds: float) -> Cause:
         settings, owner = self.failure.settings, self.failure.old_owner
         text = f"{owner} stayed master, because no check had noticed {fault}"
         sections = [entry.section.split() for entry in settings.all(_CONF, "script", owner, r"^vrrp_script \S")]
@@ -181,7 +181,9 @@ class KeepalivedDiagnosis(Diagnosis):
         keys = ("interval", "fall") if check else ("script", "interval", "fall")
         if self._instance("priority") and not self._instance("track_script|track_process", node=owner):
             return Cause("no-monitor", text, "`track_script`, which the VRRP instance does not have")
-        return Cause("monitor-slow", text, listed(*(self._script(name, *keys, node=owner) for name in names[:2])))
+        # A check that has kept succeeding for all of its rounds does not see this fault, however often it runs.
+        name = "monitor-shallow" if check is None and seconds > self.topology.stack.notice_s else "monitor-slow"
+        return Cause(name, text, listed(*(self._script(each, *keys, node=owner) for each in names[:2])))
 
     def why_interrupted(self) -> Iterator[Cause]:
         failure = self.failure
