@@ -29,7 +29,11 @@ def test_a_setting_that_one_member_lacks_had_no_effect(tokens, problem):
 
 @pytest.mark.parametrize(
     ("notes", "problem"),
-    [("had /etc/a\nsame /etc/a", "/etc/a had this content already"), ("had /etc/a\nlost 0", "was replaced or hidden")],
+    [
+        ("had /etc/a\nsame /etc/a", "/etc/a had this content already"),
+        ("had /etc/a\nlost 0", "was replaced or hidden"),
+        ("", "no machine has /etc/a"),
+    ],
 )
 def test_a_file_that_was_the_same_or_is_gone_had_no_effect(notes, problem):
     with pytest.raises(FaultError, match=problem):
@@ -43,6 +47,12 @@ def test_a_file_that_was_the_same_or_is_gone_had_no_effect(notes, problem):
 def test_a_command_must_succeed_change_something_and_not_mislead_the_judge(command, problem):
     with pytest.raises(FaultError, match=problem):
         VariedCluster(Members(f'variation.commands=["{command}"]')).apply()
+
+
+@pytest.mark.parametrize("settings", [["/etc/conf.d/a=b"], ["/opt/check=b", "/etc/conf.d/a=run /opt/check"]])
+def test_a_new_file_counts_if_something_may_read_it(settings):
+    varied = VariedCluster(Members(*settings))
+    assert varied.apply() is None
 
 
 def test_a_member_command_runs_on_every_member():

@@ -1,13 +1,15 @@
 """A variation of the user's own cluster becomes a diff of their file or a command, and a value to read back."""
 
+import json
 from pathlib import Path
 
 import pytest
 import yaml
 
+from fenceline.bring_up.topology_secrets import topology_secrets
 from fenceline.chaos.experiment import settings_diff
 from fenceline.config.source.tools import find_tools
-from fenceline.model.installation.reconfiguration import reconfiguration
+from fenceline.model.installation.reconfiguration import configurations, reconfiguration
 from fenceline.model.load import TOPOLOGY_DIR, TopologyError, load_with_overrides
 from fenceline.model.saved_secrets import masked
 from fenceline.model.setting_paths import merged
@@ -234,3 +236,27 @@ def test_the_same_change_of_two_members_files_is_proposed_once(own):
     }
     proposal = reconfiguration(own("haproxy-keepalived", files, "stack.advert_interval=1s")).proposal()
     assert [line for line in proposal if line.startswith("#")] == ["# on lb1, lb2"]
+
+
+def test_the_user_s_original_of_a_file_that_adopt_has_translated_is_refused(own, tmp_path):
+    original = VRRP.replace("hush1234", "Real9876")
+    (tmp_path / "config").mkdir()
+    (tmp_path / "config/keepalived.conf").write_text(original)
+    path = "/etc/keepalived/keepalived.conf"
+    with pytest.raises(TopologyError, match="adopt has replaced line 5"):
+        keepalived(own, f"{path}={json.dumps(original)}")
+    topology = keepalived(own, f"{path}={json.dumps(VRRP.replace('5', '6'))}")
+    assert "Real9876" in topology_secrets(topology).values
+
+
+def test_keepalived_does_not_report_a_keyword_that_it_ignores_or_a_file_that_it_has_not_loaded(own):
+    outputs = {
+        "-printf": "\0/etc/keepalived/keepalived.conf\0"
+        "vrrp_instance a {\n advert_int 20\n advert_interval 9\n nopreempt\n}",
+        "--config-test": "(Line 3) Unknown keyword 'advert_interval'",
+        "USR1": " VRRP Instance = a\n   Advert interval = 2 sec\n",
+    }
+    (product,) = configurations(keepalived(own))
+    read = product.read(lambda script: next(text for word, text in outputs.items() if word in script))
+    assert read == {"vrrp_instance.a.advert_int": "2", "vrrp_instance.a.nopreempt": "true"}
+    assert list(filter(product.is_only_in_file, read)) == ["vrrp_instance.a.nopreempt"]

@@ -15,12 +15,11 @@ from fenceline.model.installation.reconfiguration import configurations, full_pa
 
 NO_EFFECT = "the variation had no effect"
 _COMMAND_TIMEOUT_S, _READ_TIMEOUT_S, _EFFECT_TIMEOUT_S = 600.0, 30.0, 60.0
-#: Prints what a command may have changed on a member, besides the settings of its cluster software.
+#: Prints what runs on a member, besides the settings of its cluster software. A file counts only once it is loaded.
 _PRINT_STATE = """{
-find /etc /usr /opt -xdev ! -type d ! -name '*.pyc' -printf '%p %C@\\n'
-find /srv /var/lib -name '*.conf' -printf '%p %C@\\n'
 sysctl -a -r '^(net|vm)[.]|panic|watchdog' | grep -v _count; lsmod | cut -d' ' -f1; cat /proc/mounts
-systemctl list-units --plain --no-legend --type=service --state=running
+systemctl show -p Id,MainPID,ExecReload,DropInPaths -- $(
+    systemctl list-units --plain --no-legend --type=service --state=running | cut -d' ' -f1)
 ip -br address; ip link; ip route; ip rule; nft -s list ruleset; iptables -S; tc qdisc
 } 2>/dev/null | sha256sum"""
 
@@ -70,26 +69,31 @@ class MemberChanges:
         """Run the user's ``script`` on each of ``nodes``. Raise FaultError if it fails, or changes nothing."""
 
         def state() -> tuple[Settings, list[str]]:
-            return self.read(), [self._cluster.session(node).run(_PRINT_STATE, within=120).out for node in nodes]
+            running = [self._cluster.session(node).run(_PRINT_STATE, within=120).out for node in nodes]
+            return self.read(with_files=False), running
 
         before = state()
         for node in nodes:
             self._run(node, script, script)
         if state() == before:
             raise FaultError(
-                f"{NO_EFFECT}: `{script}` changed no setting of the cluster, program, configuration file, unit, "
-                "kernel parameter or network rule"
+                f"{NO_EFFECT}: `{script}` changed no setting that the cluster reports, no running unit, mount, kernel "
+                "parameter or network rule. If it edits a file, add `&& systemctl reload UNIT`, or use --file"
             )
 
-    def read(self) -> Settings:
-        """Return each member's settings by their full paths, without those of a product that does not answer."""
+    def read(self, with_files: bool = True) -> Settings:
+        """Return each member's settings by their full paths, without those of a product that does not answer.
+
+        Without ``with_files``, it leaves out those that only a file shows.
+        """
         result: Settings = {}
         for node in self._topology.cluster_nodes:
             result[node] = {}
             for product in configurations(self._topology):
                 with contextlib.suppress(FencelineError, ValueError):
                     settings = product.read(partial(self._output, node))
-                    result[node] |= {full_path(product, name): value for name, value in settings.items()}
+                    names = (name for name in settings if with_files or not product.is_only_in_file(name))
+                    result[node] |= {full_path(product, name): settings[name] for name in names}
         return result
 
     def _output(self, node: str, script: str) -> str:

@@ -9,6 +9,7 @@ from functools import lru_cache
 from pathlib import Path
 
 from fenceline.core.masking import KnownSecrets, Secrets
+from fenceline.core.project import CONFIG_FOLDER
 from fenceline.model.event_masking import secrets_of_run
 from fenceline.model.host_access import project_files
 from fenceline.model.installation.provision_cache import read_result
@@ -23,7 +24,7 @@ def topology_secrets(topology: Topology) -> KnownSecrets:
     secrets = secrets_of_run(json.loads(topology.model_dump_json()))
     sources = [files.source for _, files in project_files(topology)]
     if config := getattr(topology.stack, "config", None):
-        sources.append(config)
+        sources += [config, str(Path(config).with_name(CONFIG_FOLDER))]  # adopt keeps the real passwords there
     for source in sources:
         secrets.add(_secrets_in_files(tuple(_small_texts(Path(source)))))
     if topology.provision is not None and (result := read_result(topology.provision)):

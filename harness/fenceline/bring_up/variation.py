@@ -6,6 +6,7 @@ import re
 import shlex
 from collections.abc import Mapping
 from functools import cached_property
+from pathlib import PurePosixPath
 
 from fenceline.bring_up.member_changes import NO_EFFECT, MemberChanges, Settings, overwrite_command
 from fenceline.cluster.cluster import Cluster
@@ -93,7 +94,7 @@ class VariedCluster:
             self._cluster.log.add(SettingsRead(settings=public))
 
     def _check_files(self) -> None:
-        """Raise FaultError if a varied file has been replaced, or was the same wherever it existed."""
+        """Raise FaultError if a varied file has been replaced, was the same wherever it existed, or is unused."""
         notes: list[str] = []
         for node in self._topology.nodes:
             if not (files := self._files(node, self._cluster.bmc_password)):
@@ -109,6 +110,15 @@ class VariedCluster:
         for path in dict.fromkeys(place[place.index("/") :] for place in self._variation.files):
             if 0 < notes.count(f"had {path}") == notes.count(f"same {path}"):
                 raise FaultError(f"{NO_EFFECT}: {path} had this content already")
+            if f"had {path}" not in notes and not self._may_be_read(path):
+                raise FaultError(f"{NO_EFFECT}: no machine has {path}, and nothing refers to it: check the path")
+
+    def _may_be_read(self, new_path: str) -> bool:
+        """Return whether a new file is in a folder of drop-ins, or the rest of the variation names it."""
+        file, variation = PurePosixPath(new_path), self._variation
+        texts = [text for place, text in variation.files.items() if not place.endswith(new_path)]
+        texts += [*map(str, variation.settings.values()), *variation.commands, *variation.member_commands]
+        return file.parent.name.endswith((".d", "-enabled")) or any(file.name in text for text in texts)
 
     def _check_description(self, before: Settings) -> None:
         """Raise FaultError if a command has changed a setting on which the judge depends."""

@@ -20,6 +20,7 @@ from fenceline.model.documents import parse_yaml
 from fenceline.model.installation.described_settings import is_configuration, only_describes
 from fenceline.model.installation.provision_cache import is_variable_used
 from fenceline.model.installation.reconfiguration import implied_description, reconfiguration
+from fenceline.model.installation.supplied_files import untranslated_line
 from fenceline.model.installation.variation_fields import FILE_PLACE, OWN_NAMES
 from fenceline.model.load import TopologyError, find_topology, load_with_overrides, read_topology_file
 from fenceline.model.setting_paths import leaves, merged, override
@@ -55,7 +56,7 @@ def varied_changes(
             if not (path and has_value):
                 raise ValueError("write PATH=VALUE, such as stack.token=5s")
             result = merged(result, _setting_override(merged(raw, result), path, parse_yaml(text), installed))
-        except (ValueError, yaml.YAMLError) as error:
+        except (ValueError, yaml.YAMLError, FencelineError) as error:
             raise TopologyError(f"--set {path}: {error}") from error
     return _checked(name, project_folders, result) if "variation" in result else result
 
@@ -83,6 +84,11 @@ def _with_applied_overrides(raw: _Changes, changes: _Changes, installed: Topolog
 def _setting_override(raw: _Changes, path: str, value: Any, installed: Topology | None) -> _Changes:
     """Return the override of ``raw`` that gives the cluster ``value`` at ``path``."""
     if re.fullmatch(FILE_PLACE, path):
+        if installed and (line := untranslated_line(installed, path[path.index("/") :], str(value))):
+            raise ValueError(
+                f"adopt has replaced line {line} for the test cluster: start from the file in adopted/, or adopt your "
+                "files again and use `fenceline compare --after`"
+            )
         return _file_override(raw, path, value)
     if path.startswith(f"{OWN_NAMES}."):
         return {"variation": {"settings": {path: value}}}

@@ -59,6 +59,10 @@ class Configuration:
         """Return the settings that the running software reports on the member of ``shell``."""
         raise NotImplementedError
 
+    def is_only_in_file(self, name: str) -> bool:
+        """Return whether ``read`` takes the setting ``name`` from a file, which the software may not have loaded."""
+        return False
+
     def own_settings(self, path: str, files: Files) -> dict[str, str] | None:
         """Return the settings that give the cluster the topology's value at ``path``. None if the product has none.
 

@@ -6,6 +6,7 @@ import json
 from pathlib import Path
 
 from fenceline.core.paths import confined
+from fenceline.core.project import CONFIG_FOLDER
 from fenceline.model.documents import read_text
 from fenceline.model.installation.configuration import CIB_FILE
 from fenceline.model.topology import Topology
@@ -38,6 +39,25 @@ def supplied_files(topology: Topology) -> dict[str, dict[str, str]]:
         return {node: shared | kept.get(node, {}) for node in members}
     shared |= _files_in(folder, "files")
     return {node: shared | _files_in(folder, f"nodes/{node}/files") for node in members}
+
+
+def untranslated_line(topology: Topology, path: str, text: str) -> int | None:
+    """Return the number of a line of ``text`` that ``adopt`` has replaced in the file ``path``, such as a password."""
+    if not topology.stack.config_folder:
+        return None
+    folder = Path(topology.stack.config_folder).parent
+    inputs = (file for file in (folder / CONFIG_FOLDER).rglob("*") if file.name == Path(path).name and file.is_file())
+    originals = [read_text(confined(folder, str(file.relative_to(folder)))) for file in inputs]
+    running = [files[path] for files in supplied_files(topology).values() if path in files]
+    replaced = _lines(originals) - _lines(running) if running else set()
+    numbered = enumerate(text.splitlines(), 1)
+    return next((number for number, line in numbered if tuple(line.split()) in replaced), None)
+
+
+def _lines(texts: list[str]) -> set[tuple[str, ...]]:
+    """Return the words of each line of ``texts`` that is no comment."""
+    lines = (tuple(line.split()) for text in texts for line in text.splitlines())
+    return {words for words in lines if words and not words[0].startswith(("#", "!"))}
 
 
 def _files_in(folder: Path, root: str) -> dict[str, str]:

@@ -49,7 +49,14 @@ class KeepalivedConfiguration(Configuration):
     def read(self, shell: Shell) -> dict[str, str]:
         """Return the settings of the member's files, corrected by the values that keepalived reports."""
         texts = shell(f"{self.list_files} -printf '\\0%p\\0' -exec cat {{}} ';'").split("\0")
-        return self.stated(dict(zip(texts[1::2], texts[2::2], strict=False))) | dict(_dumped(shell(_DUMP)))
+        stated = self.stated(dict(zip(texts[1::2], texts[2::2], strict=False)))
+        # keepalived goes on without a keyword that it does not know, or whose value it refuses.
+        ignored = set(re.findall(r"\w+", shell(f"keepalived --config-test --use-file {_MAIN} 2>&1; true")))
+        accepted = {name: value for name, value in stated.items() if name.rpartition(".")[2] not in ignored}
+        return accepted | dict(_dumped(shell(_DUMP)))
+
+    def is_only_in_file(self, name: str) -> bool:
+        return name.rpartition(".")[2] not in _DUMPED.get(name.partition(".")[0], {}).values()
 
     def own_settings(self, path: str, files: Files) -> dict[str, str] | None:
         stack, stated = settings_of(self.topology), self.stated(files)

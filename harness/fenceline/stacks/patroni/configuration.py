@@ -45,6 +45,9 @@ class PatroniConfiguration(Configuration):
         own = _flat(_document(shell(f"cat $({self.list_files}) </dev/null")))
         return settings | {_WATCHDOG: _watchdog_mode(own)}
 
+    def is_only_in_file(self, name: str) -> bool:
+        return name == _WATCHDOG
+
     def own_settings(self, path: str, files: Files) -> dict[str, str] | None:
         stack, name = cast(PatroniSettings, self.topology.stack), path.removeprefix("stack.")
         if name in _TIMEOUTS:

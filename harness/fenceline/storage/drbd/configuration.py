@@ -32,6 +32,9 @@ class DrbdConfiguration(Configuration):
         handlers = {name: value for name, value in configured if ".handlers." in name}
         return handlers | dict(_settings(block_text.parse(shell("drbdsetup show all --show-defaults"))))
 
+    def is_only_in_file(self, name: str) -> bool:
+        return ".handlers." in name
+
     def own_settings(self, path: str, files: Files) -> dict[str, str] | None:
         if not (match := re.fullmatch(r"storage\.drbd\.(\d+)\.(\w+)", path)):
             return None
