@@ -11,6 +11,7 @@ from fenceline.core.errors import FencelineError
 from fenceline.scenario.cluster_provenance import OVERRIDES
 from fenceline.scenario.gates import Gate
 from fenceline.scenario.live_plan import note_skipped
+from fenceline.signoff.decision import decide
 from fenceline.signoff.subject import REQUIREMENTS
 from tests.judge.logs import Log, green
 from tests.signoff import helpers
@@ -265,3 +266,21 @@ def test_a_run_of_an_earlier_release_is_listed_but_does_not_count(root, runs):
     (folder / "run.json").write_text(json.dumps({"scenario": "Cut", "topology": "web-iscsi"}))
     report = report_of(subject, runs)
     assert not report.accepted and "does not record which files" in report.first_page
+
+
+@pytest.mark.parametrize(("at_s", "is_counted"), [(2.5, False), (24.0, True)])
+def test_a_command_before_the_fault_may_have_changed_the_cluster(root, runs, at_s, is_counted):
+    subject = subject_of(root, "Cut")
+    save_run(subject, runs, "Cut", green().add(at_s, "scenario", "rs-01", "command", command="tune it", status=0))
+    assert report_of(subject, runs).accepted is is_counted
+
+
+@pytest.mark.parametrize(("margin_s", "is_named"), [(0.3, True), (20.0, False)])
+def test_a_margin_that_the_phase_of_a_timer_could_use_up_is_named(root, runs, margin_s, is_named):
+    subject = subject_of(root, "Cut")
+    save_run(subject, runs, "Cut")
+    assessment = report_of(subject, runs).assessment
+    (run,) = assessment.runs
+    service = run.topology.services["web"]
+    object.__setattr__(service, "failover_budget", run.judgement.incidents[0].counted_s + margin_s)
+    assert any("worse moment" in text for text in decide(assessment).limits) is is_named

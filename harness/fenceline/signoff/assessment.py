@@ -180,7 +180,8 @@ def _read(runs: Iterable[SavedRun]) -> list[Evidence]:
 
 
 def _is_varied(scenario: PlannedScenario, runs: Sequence[Evidence]) -> bool:
-    return scenario.has_overrides or any(OVERRIDES in run.facts.get("varied_by", ()) for run in runs)
+    changed = (run.is_reconfigured or OVERRIDES in run.facts.get("varied_by", ()) for run in runs)
+    return scenario.has_overrides or any(changed)
 
 
 def _why_not_live(

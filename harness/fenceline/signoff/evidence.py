@@ -12,12 +12,14 @@ from fenceline.judge import judge, load_run
 from fenceline.judge.registry import INVARIANTS
 from fenceline.judge.timeline.history import History
 from fenceline.judge.timeline.records import acknowledged_before, reads_of, recovery_point
-from fenceline.model.event import Declaration, FaultBegin, InitialState, ManualStep, Ready
+from fenceline.model.event import CommandRun, Declaration, FaultBegin, InitialState, ManualStep, Ready
 from fenceline.model.load import TopologyError
 from fenceline.model.run_folder import AlteredRunError, read_run_facts, reporting_bad_events
 from fenceline.model.topology import Topology
 from fenceline.model.verdict import CheckResult, Harm, Incident, Judgement, Verdict, time_scale_text
 from fenceline.report.timeline import timeline_svg
+
+_RECONFIGURING_FAULTS = ("config-change", "corosync-reload", "upgrade", "package-upgrade")
 
 
 class DataLoss(NamedTuple):
@@ -41,6 +43,7 @@ class Evidence:
         manual_steps: What Fenceline did in an administrator's place.
         initial_conditions: The stopped resources, bans and the like with which the cluster counted as healthy.
         has_power_loss: Whether the active node, or any node if none is active, lost its power.
+        is_reconfigured: Whether a step may have changed the cluster before a later fault tested it.
     """
 
     folder: Path
@@ -54,6 +57,7 @@ class Evidence:
     manual_steps: tuple[ManualStep, ...] = ()
     initial_conditions: tuple[str, ...] = ()
     has_power_loss: bool = False
+    is_reconfigured: bool = False
 
     @property
     def verdict(self) -> Verdict:
@@ -156,6 +160,7 @@ def read_evidence(folder: Path) -> Evidence | None:
                 manual_steps=tuple(history.of(ManualStep)),
                 initial_conditions=tuple(text for state in history.of(InitialState) for text in state.conditions),
                 has_power_loss=_has_power_loss(history),
+                is_reconfigured=_is_reconfigured(history),
             )
     except AlteredRunError as error:
         reason = error.reason
@@ -173,6 +178,14 @@ def _data_loss(history: History) -> dict[str, DataLoss]:
             acknowledged = acknowledged_before(history, reads_of(history, service)[-1])
             losses[service] = DataLoss(len(acknowledged), int(point["writes"]), point["seconds"])
     return losses
+
+
+def _is_reconfigured(history: History) -> bool:
+    commands_ns = [each.t_ns for each in history.of(CommandRun) if each.node in history.topology.service_nodes]
+    faults = list(history.of(FaultBegin))
+    changes_ns = commands_ns + [fault.t_ns for fault in faults if fault.fault in _RECONFIGURING_FAULTS]
+    tests_ns = commands_ns + [fault.t_ns for fault in faults if fault.fault not in _RECONFIGURING_FAULTS]
+    return bool(changes_ns) and max(tests_ns, default=0) > min(changes_ns)
 
 
 def _has_power_loss(history: History) -> bool:

@@ -20,6 +20,7 @@ from fenceline.scenario.gates import Gate
 
 #: The suite that `adopt` generates, and the feature with which it only starts the cluster.
 FEATURE, BRING_UP_FEATURE = "features/acceptance.feature", "features/0-bring-up.feature"
+BRING_UP_TITLE = "The cluster comes up"
 #: The folders in a report's folder for the runs on virtual machines, and for those on the real cluster.
 RUNS, LIVE = "runs", "live"
 _PLUGIN = ("-p", "fenceline.signoff.pytest_plugin")
@@ -78,7 +79,8 @@ def collect_scenarios(project: Path) -> list[PlannedScenario]:
         if result.returncode not in (0, _NO_TESTS_STATUS) or not plan.is_file():
             output = printable((result.stdout + result.stderr).strip()[-3000:])
             raise FencelineError(f"pytest cannot collect the scenarios of {project}, so correct this first:\n{output}")
-        return [scenario for scenario in PLAN.validate_json(plan.read_bytes()) if scenario.file != BRING_UP_FEATURE]
+        scenarios = PLAN.validate_json(plan.read_bytes())
+        return [each for each in scenarios if (each.file, each.title) != (BRING_UP_FEATURE, BRING_UP_TITLE)]
 
 
 def run_scenarios(project: Path, scenarios: Sequence[PlannedScenario], runs: Path, options: Sequence[str]) -> int:

@@ -24,6 +24,7 @@ from fenceline.judge.timeline.resources import serves_clients
 from fenceline.model.fencing import SBD
 from fenceline.model.impact import Impact
 from fenceline.model.topology import Service, Topology
+from fenceline.signoff.suite import BRING_UP_TITLE
 from fenceline.stacks.capabilities import capabilities_of
 from fenceline.storage.drbd.resources import resource_of
 
@@ -58,7 +59,7 @@ SCENARIO_BY_PHRASE = (
 def bring_up_text(topology: Topology) -> str:
     """Return the text of the feature that only starts the cluster. ``fenceline acceptance`` runs it first."""
     return (
-        f"Feature: Start of {topology.name}\n\n  @acceptance\n  Scenario: The cluster comes up\n"
+        f"Feature: Start of {topology.name}\n\n  @acceptance\n  Scenario: {BRING_UP_TITLE}\n"
         f'    Given the topology "{topology.name}" is up and "{_tested_services(topology)[0]}" is answering\n'
     )
 
