@@ -126,7 +126,8 @@ def _bond_losses(topology: Topology, answers: str) -> Iterator[Scenario]:
 
 def _disk_losses(topology: Topology, name: str, answers: str) -> Iterator[Scenario]:
     # A node may answer from its cache until a monitor reads the disk.
-    wait = f"When {math.ceil(resource_manager(topology.stack).monitor_s(topology, name)) or _notice_s(topology)} seconds pass"
+    monitor_s = resource_manager(topology.stack).monitor_s(topology, name)
+    wait = f"When {math.ceil(monitor_s) or _notice_s(topology)} seconds pass"
     for resource in _drbd_resources(topology, name):
         steps = (f'When the disk of "{resource}" on the active node fails', wait, answers)
         yield Scenario("disk", f"The active node loses its disk of {resource}", steps)
