@@ -58,3 +58,10 @@ def test_a_new_file_counts_if_something_may_read_it(settings):
 def test_a_member_command_runs_on_every_member():
     VariedCluster(members := Members("variation.member_commands=[change]")).apply()
     assert members.state == 2
+
+
+@pytest.mark.xfail(strict=True, reason="nothing observes which files the software reads")
+def test_a_file_that_exists_but_that_nothing_reads_had_no_effect():
+    path = "/etc/haproxy/haproxy.cfg"  # web-iscsi runs no HAProxy
+    with pytest.raises(FaultError):
+        VariedCluster(Members(f"{path}=b", notes=f"had {path}")).apply()
