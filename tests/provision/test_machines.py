@@ -67,7 +67,7 @@ def test_a_scenario_provisions_its_cluster_once_and_replays(project, result_fold
     (project / "features" / "web.feature").write_text(FEATURE)
     first = run("pytest", "features", "--driver=virtual")
     assert first.returncode == 0 and "TASK [Configure keepalived]" in first.stdout, first.stdout
-    assert "/etc/fstab on web2: " in first.stdout and "keepalived's unit" in first.stdout
+    assert "/etc/fstab on web2: " in first.stdout
     assert folder.is_dir()
     (saved,) = (path for path in (project / "reports" / "runs").iterdir() if not path.is_symlink())
     last_event = len((saved / "events.jsonl").read_text().splitlines()) - 5

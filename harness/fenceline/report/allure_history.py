@@ -60,7 +60,7 @@ def _masked_result(result: Any) -> Any:
     if not isinstance(result, dict):
         return result
     masked = {key: value for key, value in result.items() if key != "trace"}
-    for key in masked.keys() & {"name", "labels"}:
+    for key in sorted(masked.keys() & {"name", "labels"}):
         masked[key] = mask_value(masked[key], KnownSecrets().remove_from_title)
     if isinstance(message := masked.get("message"), str):
         verdict, category = _VERDICT.match(message), _CATEGORY.search(message)

@@ -44,7 +44,7 @@ class _SkipRecorder:
     def pytest_runtest_logreport(self, report: pytest.TestReport) -> None:
         if report.skipped and isinstance(report.longrepr, tuple):
             reason = mask(report.longrepr[2].removeprefix("Skipped: "))
-            for test_id in {report.nodeid, without_repetition(report.nodeid)}:
+            for test_id in dict.fromkeys((report.nodeid, without_repetition(report.nodeid))):
                 note_skipped(self._runs, test_id, f"it was skipped ({reason})")
 
 

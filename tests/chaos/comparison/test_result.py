@@ -4,7 +4,7 @@ from pathlib import Path
 
 import pytest
 
-from fenceline.chaos.comparison.result import MISSING, SKIPPED, Comparison, Finding, Row, Run, Side
+from fenceline.chaos.comparison.result import MISSING, SKIPPED, ChangeEffect, Comparison, Row, Run, Side
 from fenceline.model.verdict import CheckResult, Incident, Judgement, Phase, Verdict
 from fenceline.report.pages import render
 
@@ -45,7 +45,7 @@ def test_nothing_to_compare_is_not_safe():
 
 def test_a_failure_in_a_broken_run_does_not_make_the_change_a_repair():
     spoiled = run(verdict="FAIL", checks=[CheckResult("evidence", Verdict.BROKEN, "the host stalled")])
-    assert row([spoiled], [run()]).finding is Finding.UNDECIDED
+    assert row([spoiled], [run()]).finding is ChangeEffect.UNDECIDED
 
 
 def test_one_new_failure_is_worse_whatever_else_is_undecided():
@@ -58,21 +58,21 @@ def test_a_failure_on_both_sides_is_shown_as_that_unless_it_does_more_harm():
     assert both.finding_text == "fails on both sides" and verdict(both) == "UNDECIDED"
     assert verdict(row([run(verdict="FAIL")], [run(verdict="FAIL", checks=[DOUBLE_MOUNT])])) == "WORSE"
     assert verdict(row([run(verdict="FAIL")], [run(verdict="FAIL", lost=1)])) == "WORSE"
-    assert row([run(verdict="FAIL")], [run()]).finding is Finding.BETTER
+    assert row([run(verdict="FAIL")], [run()]).finding is ChangeEffect.BETTER
 
 
 @pytest.mark.parametrize(
     ("before", "after", "tolerance_s", "finding"),
     [
-        ([10], [10.9], 0, Finding.NO_WORSE),
-        ([0.5], [0.69], 0, Finding.NO_WORSE),  # within the error bounds
-        ([10], [5], 0, Finding.BETTER),
-        ([10], [14], 0, Finding.MAY_BE_WORSE),
-        ([0], [1], 0, Finding.MAY_BE_WORSE),
-        ([10, 10.2], [14, 14.3], 0, Finding.WORSE),
-        ([10, 15], [16, 13], 0, Finding.MAY_BE_WORSE),
-        ([10, 10.2], [14, 14.3], 5, Finding.NO_WORSE),
-        ([10, 10.2], [19, 19.3], 5, Finding.WORSE),
+        ([10], [10.9], 0, ChangeEffect.NO_WORSE),
+        ([0.5], [0.69], 0, ChangeEffect.NO_WORSE),  # within the error bounds
+        ([10], [5], 0, ChangeEffect.BETTER),
+        ([10], [14], 0, ChangeEffect.MAY_BE_WORSE),
+        ([0], [1], 0, ChangeEffect.MAY_BE_WORSE),
+        ([10, 10.2], [14, 14.3], 0, ChangeEffect.WORSE),
+        ([10, 15], [16, 13], 0, ChangeEffect.MAY_BE_WORSE),
+        ([10, 10.2], [14, 14.3], 5, ChangeEffect.NO_WORSE),
+        ([10, 10.2], [19, 19.3], 5, ChangeEffect.WORSE),
     ],
 )
 def test_downtimes(before, after, tolerance_s, finding):
@@ -80,14 +80,14 @@ def test_downtimes(before, after, tolerance_s, finding):
 
 
 def test_a_lower_bound_is_no_improvement_and_another_service_does_not_hide():
-    assert row([run(10)], [run(5, is_over=False)]).conclusion == (Finding.WORSE, "web no longer comes back")
-    assert row([run(10)], [run(3, service="db")]).conclusion == (Finding.MAY_BE_WORSE, "db is down 3.00 s longer")
+    assert row([run(10)], [run(5, is_over=False)]).conclusion == (ChangeEffect.WORSE, "web no longer comes back")
+    assert row([run(10)], [run(3, service="db")]).conclusion == (ChangeEffect.MAY_BE_WORSE, "db is down 3.00 s longer")
 
 
 def test_lost_writes_count_even_where_the_scenario_allows_them():
-    assert row([run()], [run(lost=1)]).finding is Finding.WORSE
-    assert row([run(lost=4)], [run(lost=9)]).finding is Finding.MAY_BE_WORSE
-    assert row([run(lost=4)], [run(lost=4)]).finding is Finding.NO_WORSE
+    assert row([run()], [run(lost=1)]).finding is ChangeEffect.WORSE
+    assert row([run(lost=4)], [run(lost=9)]).finding is ChangeEffect.MAY_BE_WORSE
+    assert row([run(lost=4)], [run(lost=4)]).finding is ChangeEffect.NO_WORSE
 
 
 def test_both_sides_are_shown_with_their_bounds_and_phases():

@@ -19,7 +19,7 @@ from fenceline.report.stats import Duration, t_test
 MISSING, SKIPPED = "missing", "skipped"
 
 
-class Finding(StrEnum):
+class ChangeEffect(StrEnum):
     """What the change does to one scenario, from the worst."""
 
     WORSE = "worse"
@@ -124,43 +124,49 @@ class Row:
     tolerance_s: float = 0.0
 
     @cached_property
-    def conclusion(self) -> tuple[Finding, str]:
+    def conclusion(self) -> tuple[ChangeEffect, str]:
         """The worst finding, and its reason."""
-        return min(self._findings(), key=lambda each: list(Finding).index(each[0]), default=(Finding.NO_WORSE, ""))
+        return min(
+            self._findings(), key=lambda each: list(ChangeEffect).index(each[0]), default=(ChangeEffect.NO_WORSE, "")
+        )
 
     @property
-    def finding(self) -> Finding:
+    def finding(self) -> ChangeEffect:
         """See ``conclusion``."""
         return self.conclusion[0]
 
     @property
     def is_safe(self) -> bool:
         """Whether it speaks for the change."""
-        return self.finding in (Finding.BETTER, Finding.NO_WORSE)
+        return self.finding in (ChangeEffect.BETTER, ChangeEffect.NO_WORSE)
 
     @property
     def finding_text(self) -> str:
         """The ``finding``, in words that also fit a scenario of the rollout."""
-        alone = {Finding.WORSE: "fails", Finding.NO_WORSE: "passes"}
+        alone = {ChangeEffect.WORSE: "fails", ChangeEffect.NO_WORSE: "passes"}
         return self.finding if self.before.runs else alone.get(self.finding, self.finding)
 
-    def _findings(self) -> Iterator[tuple[Finding, str]]:
+    def _findings(self) -> Iterator[tuple[ChangeEffect, str]]:
         before, after = self.before, self.after
         if not after.runs:
-            yield Finding.UNDECIDED, "it has not run"
+            yield ChangeEffect.UNDECIDED, "it has not run"
         if after.failure and not (before.failure or before.undecided):
-            yield Finding.WORSE, f"{'it fails after the change: ' if before.runs else ''}{after.failure.reason}"
+            yield ChangeEffect.WORSE, f"{'it fails after the change: ' if before.runs else ''}{after.failure.reason}"
         for name, side in (("after the change, " if before.runs else "", after), ("before the change, ", before)):
             if run := side.undecided:
-                yield Finding.UNDECIDED, f"{name}it is {run.verdict}: {run.reason}"
+                yield ChangeEffect.UNDECIDED, f"{name}it is {run.verdict}: {run.reason}"
                 return
         if not before.runs:
             return
         if added := sorted(after.violated - before.violated):
             also = "it fails on both sides, and " if before.failure and after.failure else ""
-            yield Finding.WORSE, f"{also}only after the change it violates: {', '.join(added)}"
+            yield ChangeEffect.WORSE, f"{also}only after the change it violates: {', '.join(added)}"
         if before.failure:
-            yield (Finding.FAILS_ON_BOTH, after.failure.reason) if after.failure else (Finding.BETTER, "it now passes")
+            yield (
+                (ChangeEffect.FAILS_ON_BOTH, after.failure.reason)
+                if after.failure
+                else (ChangeEffect.BETTER, "it now passes")
+            )
         for service, lost in after.lost_writes.items():
             yield from _compare_losses(service, before.lost_writes.get(service, []), lost)
         for service in self._services:
@@ -172,19 +178,22 @@ class Row:
 
     def _compare_downtimes(
         self, service: str, old: Sequence[Incident], new: Sequence[Incident]
-    ) -> Iterator[tuple[Finding, str]]:
+    ) -> Iterator[tuple[ChangeEffect, str]]:
         if not (old and new):
             return
         old_s, new_s = [each.seconds for each in old], [each.seconds for each in new]
         error_s = fmean(each.plus_minus for each in old) + fmean(each.plus_minus for each in new)
         noise_s, rise_s = max(MIN_RISE * fmean(old_s), MIN_RISE_S, error_s), fmean(new_s) - fmean(old_s)
         if _has_ended(old) and not _has_ended(new):
-            yield Finding.WORSE, f"{service} no longer comes back"
+            yield ChangeEffect.WORSE, f"{service} no longer comes back"
         elif rise_s > max(noise_s, self.tolerance_s):
             is_certain = t_test([each + self.tolerance_s for each in old_s], new_s) < ALPHA
-            yield Finding.WORSE if is_certain else Finding.MAY_BE_WORSE, f"{service} is down {rise_s:.2f} s longer"
+            yield (
+                ChangeEffect.WORSE if is_certain else ChangeEffect.MAY_BE_WORSE,
+                f"{service} is down {rise_s:.2f} s longer",
+            )
         elif -rise_s > noise_s and _has_ended(new):
-            yield Finding.BETTER, f"{service} is back {-rise_s:.2f} s sooner"
+            yield ChangeEffect.BETTER, f"{service} is back {-rise_s:.2f} s sooner"
 
     def figures(self) -> list[tuple[str, str, str]]:
         """Return (name, before, after) for each downtime, each of its phases, and the lost writes."""
@@ -205,10 +214,13 @@ def _has_ended(incidents: Sequence[Incident]) -> bool:
     return all(incident.end_ns is not None for incident in incidents)
 
 
-def _compare_losses(service: str, old: Sequence[int], new: Sequence[int]) -> Iterator[tuple[Finding, str]]:
+def _compare_losses(service: str, old: Sequence[int], new: Sequence[int]) -> Iterator[tuple[ChangeEffect, str]]:
     if fmean(new) > (1 + MIN_RISE) * fmean(old or [0]):
         is_certain = not any(old) or t_test(old, new) < ALPHA
-        yield Finding.WORSE if is_certain else Finding.MAY_BE_WORSE, f"{service} loses more acknowledged writes"
+        yield (
+            ChangeEffect.WORSE if is_certain else ChangeEffect.MAY_BE_WORSE,
+            f"{service} loses more acknowledged writes",
+        )
 
 
 def _downtime_text(incidents: Sequence[Incident]) -> str:
@@ -249,7 +261,7 @@ class Comparison:
     def verdict(self) -> str:
         """One of SAFE, WORSE and UNDECIDED."""
         rows = (*self.rows, *self.rollout)
-        if any(row.finding is Finding.WORSE for row in rows):
+        if any(row.finding is ChangeEffect.WORSE for row in rows):
             return "WORSE"
         return "SAFE" if self.rows and all(row.is_safe for row in rows) else "UNDECIDED"
 
@@ -257,12 +269,12 @@ class Comparison:
     def summary(self) -> str:
         """The reason for the verdict, in a few sentences."""
         findings = [row.finding for row in self.rows]
-        counts = ", ".join(f"{finding}: {findings.count(finding)}" for finding in Finding if finding in findings)
+        counts = ", ".join(f"{finding}: {findings.count(finding)}" for finding in ChangeEffect if finding in findings)
         sentences = [f"Of {len(findings)} scenario{'s' * (len(findings) != 1)}, {counts}."]
         of_rollout = {row.finding for row in self.rollout}
-        if Finding.WORSE in of_rollout:
+        if ChangeEffect.WORSE in of_rollout:
             sentences.append("The way there fails.")
-        elif Finding.UNDECIDED in of_rollout:
+        elif ChangeEffect.UNDECIDED in of_rollout:
             sentences.append("The way there is undecided.")
         elif self.rollout:
             sentences.append(
@@ -270,9 +282,9 @@ class Comparison:
             )
         elif self.rollout_omissions:
             sentences.append("The way there was NOT tested.")
-        if Finding.MAY_BE_WORSE in findings:
+        if ChangeEffect.MAY_BE_WORSE in findings:
             sentences.append("Raise --times to tell a difference from chance.")
-        if Finding.FAILS_ON_BOTH in findings:
+        if ChangeEffect.FAILS_ON_BOTH in findings:
             sentences.append("A scenario that fails anyway says nothing about the change: fix it, or leave it out.")
         return " ".join(sentences)
 

@@ -12,7 +12,7 @@ from typing import Any
 
 from fenceline.chaos.comparison.change import Change, Route, contents
 from fenceline.chaos.comparison.recorder import Listed
-from fenceline.chaos.comparison.result import Comparison, Finding, Row, Side
+from fenceline.chaos.comparison.result import ChangeEffect, Comparison, Row, Side
 from fenceline.chaos.comparison.runs import Session, collect
 from fenceline.chaos.experiment import trial_seed
 from fenceline.core.distribution import DISTRIBUTION
@@ -98,7 +98,7 @@ class Study:
         for group, number in itertools.product(self._groups, range(max(times, DECIDING_SEEDS))):
             due = group.scenarios
             if number >= times:
-                due = [each for each in due if self._row(group, each).finding is Finding.MAY_BE_WORSE]
+                due = [each for each in due if self._row(group, each).finding is ChangeEffect.MAY_BE_WORSE]
                 self._seeds |= {each.id: number + 1 for each in due}
             for side in _SIDES if due else ():
                 progress(f"{due[0].topology or 'other scenarios'} {side} the change, seed {number + 1}")
