@@ -260,3 +260,9 @@ def test_keepalived_does_not_report_a_keyword_that_it_ignores_or_a_file_that_it_
     read = product.read(lambda script: next(text for word, text in outputs.items() if word in script))
     assert read == {"vrrp_instance.a.advert_int": "2", "vrrp_instance.a.nopreempt": "true"}
     assert list(filter(product.is_only_in_file, read)) == ["vrrp_instance.a.nopreempt"]
+
+
+@pytest.mark.xfail(strict=True, reason="a command is saved as it is, apart from the passwords that are known")
+def test_a_new_password_in_a_command_is_not_saved(own):
+    topology = keepalived(own, 'variation.commands=["sed -i s/hush1234/Nw9Secr7/ /etc/keepalived/keepalived.conf"]')
+    assert "Nw9Secr7" not in str(masked(topology.model_dump(mode="json"), topology_secrets(topology)))

@@ -284,3 +284,21 @@ def test_a_margin_that_the_phase_of_a_timer_could_use_up_is_named(root, runs, ma
     service = run.topology.services["web"]
     object.__setattr__(service, "failover_budget", run.judgement.incidents[0].counted_s + margin_s)
     assert any("worse moment" in text for text in decide(assessment).limits) is is_named
+
+
+@pytest.mark.xfail(strict=True, reason="only reports/runs and earlier acceptance reports are searched for failures")
+def test_a_failure_of_the_unchanged_cluster_in_a_comparison_prevents_the_acceptance(root, runs):
+    subject = subject_of(root, "Cut")
+    save_run(subject, root / "reports/compare-1/before", "Cut", failing(), verdict="FAIL")
+    save_run(subject, runs, "Cut")
+    assert not report_of(subject, runs).accepted
+
+
+@pytest.mark.xfail(strict=True, reason="no run tries the worst phase of the heartbeat; the first page only warns")
+def test_a_margin_that_the_phase_of_a_timer_could_use_up_prevents_the_acceptance(root, runs):
+    subject = subject_of(root, "Cut")
+    save_run(subject, runs, "Cut")
+    assessment = report_of(subject, runs).assessment
+    (run,) = assessment.runs
+    object.__setattr__(run.topology.services["web"], "failover_budget", run.judgement.incidents[0].counted_s + 0.3)
+    assert decide(assessment).exit_status != 0

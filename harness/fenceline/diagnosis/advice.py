@@ -30,6 +30,7 @@ import yaml
 from fenceline.diagnosis.base import Cause, Diagnosis
 from fenceline.diagnosis.failure import Failure
 from fenceline.model.event import SettingsRead
+from fenceline.model.setting_paths import leaves
 from fenceline.model.units import parse_duration
 
 _AT_MOST, _AT_LEAST = "at most ", "at least "
@@ -74,7 +75,8 @@ def _current(cause: Cause, diagnoses: Sequence[Diagnosis]) -> dict[str, Any]:
     own = dict(read.settings) if read and history.topology.stack.runs_own_configuration else {}
     for diagnosis in diagnoses:
         own = diagnosis.concerned_settings(cause, own)
-    return dict(_leaves(history.topology.model_dump(mode="json", exclude={"variation"}))) | own
+    described = leaves(history.topology.model_dump(mode="json", exclude={"variation"}))
+    return {path: value for path, value in described if not isinstance(value, dict | list)} | own
 
 
 def _settings(change: dict[str, Any], current: dict[str, Any], failure: Failure) -> Iterator[str]:
@@ -99,11 +101,3 @@ def _better(current: Any, wanted: Any) -> Any:
     if isinstance(current, str) and current.isdecimal():  # the software may take no unit
         limit = f"{parse_duration(limit):g}"
     return limit if (excess_s > 0 if wanted.startswith(_AT_MOST) else excess_s < 0) else None
-
-
-def _leaves(value: Any, path: str = "") -> Iterator[tuple[str, Any]]:
-    if isinstance(value, dict | list):
-        for key, item in value.items() if isinstance(value, dict) else enumerate(value):
-            yield from _leaves(item, f"{path}.{key}" if path else str(key))
-    else:
-        yield path, value

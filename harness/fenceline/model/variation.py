@@ -70,7 +70,10 @@ def _installed(name: str, project_folders: Sequence[Path], changes: _Changes | N
 
 
 def _with_applied_overrides(raw: _Changes, changes: _Changes, installed: Topology | None) -> _Changes:
-    """Return ``changes`` with a variation for each that only describes. With other input, none is needed."""
+    """Return ``changes`` with a variation that applies the settings which the installer would ignore.
+
+    Changes that also bring other files or another playbook describe what those do, and stay as they are.
+    """
     old, new = dict(leaves(raw)), dict(leaves(merged(raw, changes)))
     for path, value in leaves(changes):
         is_input = path.startswith(("stack.config", "provision"))
