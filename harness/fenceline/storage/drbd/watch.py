@@ -93,6 +93,8 @@ class _Resource:
     def apply(self, action, subject, fields):
         """Apply a line of events2. A destroyed object stays as unconfigured, so that the others do not hide it."""
         peer, volume = _peer(fields), fields.get("volume", "")
+        if not peer and subject in ("connection", "peer-device"):
+            peer = "peer"  # DRBD 8.4 has one peer of this name, and leaves the name out while it is not configured
         state = self._objects.setdefault((subject, peer, volume), {})
         for key, our_key in _EVENT_FIELDS[subject].items():
             if action == "destroy":
