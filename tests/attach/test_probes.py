@@ -180,7 +180,7 @@ def test_a_clone_gets_a_probe_only_if_it_works_on_every_member(on_standby, probe
     service = load_topology("web-iscsi").services["web"]
     clone = service.model_copy(update={"active": "all", "group": (service.daemon,)})
     members = [Mock(listeners=[NGINX], probe_scheme=Mock(return_value=scheme)) for scheme in ("http", on_standby)]
-    adopted = Mock(machines={}, real_addresses={}, topology=load_topology("web-iscsi"))
+    adopted = Mock(real_addresses={}, topology=load_topology("web-iscsi"))
     adopted.config.cib, adopted.config.drbd = None, []
     assert _Mapper(adopted, members)._service("web", clone)["probe"] == probe
 

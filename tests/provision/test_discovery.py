@@ -81,7 +81,7 @@ def discovered(project, resources, **overrides):
     return topology, list(topology.not_tested)
 
 
-def test_the_real_disk_socket_and_link_replace_those_of_the_adopted_copy(project):
+def test_the_machines_complete_the_description_with_disk_socket_and_link(project):
     topology, not_tested = discovered(project, f'<group id="web">{FILESYSTEM}{VIP}{SHOP}</group>')
     service = topology.services["web"]
     assert (service.filesystem.lun, str(service.vip.address)) == ("www", "192.168.50.200")
@@ -170,3 +170,13 @@ def test_an_application_that_uses_udp_is_found(project):
 )
 def test_clients_of_patroni_take_the_port_on_which_haproxy_leads_to_the_primary(text, port):
     assert primary_port(text) == port
+
+
+def test_two_resources_with_one_agent_each_get_their_own_socket(project):
+    programs = primitive("app", "anything", binfile="/usr/bin/java") + primitive("stats", "anything", binfile="/bin/ex")
+    started = {
+        f"/proc/{pid}/exe -ef {path}": "0::/system.slice/pacemaker.service"
+        for pid, path in ((8443, "/usr/bin/java"), (9100, "/bin/ex"))
+    } | {"/cgroup": ""}
+    (service,) = discovered(project, f'<group id="web">{VIP}{programs}</group>', web1=started)[0].services.values()
+    assert [daemon.port for daemon in service.daemons] == [8443, 9100]

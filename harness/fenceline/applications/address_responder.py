@@ -5,6 +5,8 @@ from __future__ import annotations
 from fenceline.guest.seed import SeedDisk
 from fenceline.model.topology import Topology
 
+#: The port at which clients probe an address that has no application.
+ADDRESS_PROBE_PORT = 7000
 _PATH = "/usr/lib/fenceline/address_responder.py"
 #: http.server would take seconds to import in a slow guest.
 _PROGRAM = """\

@@ -1,7 +1,6 @@
 """Describes the cluster that a playbook or script has built, for the observers and the judge.
 
-As for ``fenceline attach``, the members' configuration is adopted, which gives the expectations. The addresses, disks
-and applications of that test cluster are then replaced by those that the machines have.
+The members' files give the description. The machines then complete it with their links, disks and sockets.
 """
 
 from __future__ import annotations
@@ -13,12 +12,13 @@ from functools import partial
 from typing import Any, cast
 
 import yaml
+from pydantic import ValidationError
 
 from fenceline.attach.discovery import CIB, Member, configuration_files
 from fenceline.attach.relay import RelaySession
 from fenceline.bring_up.cluster import BuiltCluster
 from fenceline.bring_up.on_demand import ProvisionError
-from fenceline.config.adopt.project_builder import make_project
+from fenceline.config.describe.description import read_description
 from fenceline.config.formats.patroni import parse_patroni, section
 from fenceline.config.formats.source import Source
 from fenceline.config.lint.output import format_text
@@ -28,6 +28,7 @@ from fenceline.core.errors import FencelineError, MachineError
 from fenceline.core.masking import mask
 from fenceline.core.progress import Progress
 from fenceline.core.terminal import one_line
+from fenceline.model.documents import errors_text
 from fenceline.model.installation.provision import OWN_CLIENT
 from fenceline.model.installation.provision_cache import RunningUnit
 from fenceline.model.installation.reconfiguration import configurations
@@ -100,33 +101,42 @@ def _discover(cluster: BuiltCluster, progress: Progress) -> Discovery:
         return {node: Member(cast(RelaySession, cluster.session(node))) for node in blank.cluster_nodes}
 
     files = _configuration(cluster, members())
-    inputs = classify_sources([Source(name, text) for name, text in files.items()])
-    project = make_project(inputs, blank.name, machine_names=blank.cluster_nodes)
-    for line in mask(format_text(project.diagnostics, ())).splitlines():
+    sources = [Source(name, text) for name, text in files.items()]
+    described = read_description(classify_sources(sources), machine_names=blank.cluster_nodes)
+    for line in mask(format_text(described.diagnostics, ())).splitlines():
         progress(one_line(line))
-    names = sorted(project.machines or project.topology.cluster_nodes)
+    sections = described.cluster.sections()
+    names = sorted(described.config.members if described.config.cib else sections.machines)
     if names != sorted(blank.cluster_nodes):
         raise ProvisionError(
             f"the cluster has the members {', '.join(names)}, but the topology has {', '.join(blank.cluster_nodes)}: "
             "give the members the names of the machines, and other machines another role"
         )
-    adopted = yaml.safe_load(project.files[f"topologies/{project.topology.name}.yaml"][0])
-    description = {key: adopted[key] for key in ("form_deadline", "fencing") if key in adopted}
-    description |= {"stack": _stack(blank, adopted["stack"], members()), "storage": _storage(blank, adopted)}
+    description: dict[str, Any] = {"form_deadline": sections.form_deadline} if sections.form_deadline else {}
+    description["fencing"] = sections.fencing
+    description |= {"stack": _stack(blank, sections.stack, members()), "storage": _storage(blank, sections.storage)}
     machines = json.loads(blank.model_dump_json())
-    with_storage = TopologyFields.model_validate(machines | {"storage": description["storage"]})
-    services = Services(cluster, with_storage, project, members, files)
-    description["services"] = services.describe(adopted["services"], description["stack"])
+    stack = STACKS[sections.stack["kind"]]
+    with_storage = _validated(machines | {"storage": description["storage"]})
+    services = Services(cluster, with_storage, described.config.resources, stack, members, sources[0])
+    description["services"] = services.describe(sections.services, description["stack"])
     if any("client" in service for service in description["services"].values()):
         description["nodes"] = {OWN_CLIENT: {"role": "client"}}
     for text in services.warnings:
         progress(f"warning: {text}")
-    topology = TopologyFields.model_validate(merged(machines | description, {"nodes": machines["nodes"]}))
+    topology = _validated(merged(machines | description, {"nodes": machines["nodes"]}))
     progress(f"found {topology.stack.kind} with {', '.join(topology.services)}")
     description["not_tested"] = [one_line(text) for text in services.not_tested]
     kept = {CIB: files[CIB]} if CIB in files else {}
     kept[KEPT_FILES] = json.dumps({node: _variable_files(topology, member) for node, member in members().items()})
-    return Discovery(description, project.budget, kept, services.guarantees, services.password)
+    return Discovery(description, sections.budget, kept, services.guarantees, services.password)
+
+
+def _validated(raw: dict[str, Any]) -> TopologyFields:
+    try:
+        return TopologyFields.model_validate(raw)
+    except ValidationError as error:
+        raise ProvisionError(errors_text("a topology cannot describe the cluster", error)) from None
 
 
 def _variable_files(topology: TopologyFields, member: Member) -> dict[str, str]:
@@ -172,9 +182,8 @@ def _patroni_file(cluster: BuiltCluster, member: Member) -> str:
     return yaml.safe_dump(document | {"bootstrap": section(document, "bootstrap") | {"dcs": settings}}, sort_keys=False)
 
 
-def _stack(blank: TopologyFields, adopted: dict[str, Any], members: dict[str, Member]) -> dict[str, Any]:
-    stack: dict[str, Any] = {key: value for key, value in adopted.items() if key != "config"}
-    stack["provisioned"] = True
+def _stack(blank: TopologyFields, described: dict[str, Any], members: dict[str, Member]) -> dict[str, Any]:
+    stack: dict[str, Any] = described | {"provisioned": True}
     if not STACKS[stack["kind"]].on_corosync:
         return stack
     node, member = next(iter(members.items()))
@@ -192,16 +201,16 @@ def _stack(blank: TopologyFields, adopted: dict[str, Any], members: dict[str, Me
     return stack
 
 
-def _storage(blank: TopologyFields, adopted: dict[str, Any]) -> dict[str, Any]:
+def _storage(blank: TopologyFields, described: dict[str, Any]) -> dict[str, Any]:
     """Return the topology's storage, with the settings that the configuration has for the replicated disks."""
     storage: dict[str, Any] = blank.storage.model_dump(mode="json")
     for kind in (kind for kind in storage_kinds_in(blank) if kind.promotes):
-        configured = {disk["name"]: disk for disk in adopted.get("storage", {}).get(kind.name, ())}
+        configured = {disk["name"]: disk for disk in described.get(kind.name, ())}
         for disk in storage[kind.name]:
             if disk["name"] not in configured:
                 raise ProvisionError(
                     f"{kind.disks_path}: the members have no {kind.disk_noun} {disk['name']!r}, but "
                     f"{', '.join(configured) or 'none'}: give the disk the same name"
                 )
-            disk |= {key: value for key, value in configured[disk["name"]].items() if key not in ("size", "network")}
+            disk |= configured[disk["name"]]
     return storage

@@ -1,4 +1,4 @@
-"""Finds the addresses, disks and applications of the adopted services on the machines.
+"""Completes the described services with the addresses, disks and sockets that the machines have.
 
 An *entry* is an item of a service's ``group``, as YAML has it.
 """
@@ -8,25 +8,26 @@ from __future__ import annotations
 import ipaddress
 import re
 import shlex
-from collections.abc import Callable, Iterator, Mapping
+from collections.abc import Callable, Iterator, Sequence
 from itertools import product
 from typing import Any
 
-import yaml
-
+from fenceline.applications.address_responder import ADDRESS_PROBE_PORT
 from fenceline.attach.discovery import Listener, Member
 from fenceline.bring_up.cluster import BuiltCluster
 from fenceline.bring_up.on_demand import ProvisionError
-from fenceline.config.adopt.adopted_project import Project
-from fenceline.config.adopt.software.nfs import mounted_path
-from fenceline.config.adopt.stubs import ADDRESS_PROBE_PORT
-from fenceline.config.formats.patroni import primary_port, superuser
+from fenceline.config.describe.services import mounted_path
+from fenceline.config.formats.cib.view import Primitive
+from fenceline.config.formats.names import is_address
+from fenceline.config.formats.patroni import parse_patroni, primary_port, superuser
+from fenceline.config.formats.source import Source
 from fenceline.core.terminal import one_line
 from fenceline.model.addressing import address, service_subnet, with_ipv6
 from fenceline.model.filesystems import CLUSTER_FILESYSTEMS
 from fenceline.model.installation.provision import OWN_CLIENT
 from fenceline.model.installation.provisioned_services import DATABASE_PROBES
 from fenceline.model.probes import UNCONFIRMED
+from fenceline.model.stack import StackModel
 from fenceline.model.storage import storage_kinds, storage_kinds_in
 from fenceline.model.topology_fields import TopologyFields
 
@@ -47,12 +48,13 @@ _PROCESS_NAME = re.compile(r"[\w.+-]{1,15}")
 
 
 class Services:
-    """Describes the services of ``project`` as they run on ``cluster``.
+    """Describes the services as they run on ``cluster``.
 
     Args:
         topology: The machines and their storage.
+        resources: Those of the CIB, if there is one.
         members: Returns the members by name, which have not been examined yet.
-        files: The text of each configuration file.
+        first_file: The first member's configuration, with the secrets that a description lacks.
 
     Attributes:
         not_tested: What runs, but is not observed.
@@ -65,14 +67,14 @@ class Services:
         self,
         cluster: BuiltCluster,
         topology: TopologyFields,
-        project: Project,
+        resources: Sequence[Primitive],
+        stack: type[StackModel],
         members: Callable[[], dict[str, Member]],
-        files: Mapping[str, str],
+        first_file: Source,
     ) -> None:
-        self._cluster, self._topology, self._project, self._files = cluster, topology, project, files
+        self._cluster, self._topology, self._resources, self._stack = cluster, topology, resources, stack
         self._new_members, self._members = members, members()
-        self._stack = project.topology.stack
-        self._resources = project.config.cib.resources if project.config.cib else []
+        self._first_file = first_file
         self._cloned_ports: list[int] = []
         self.not_tested: list[str] = []
         self.guarantees: dict[str, Any] = {}
@@ -80,7 +82,7 @@ class Services:
         self.warnings: list[str] = []
 
     def describe(self, services: dict[str, Any], stack: dict[str, Any]) -> dict[str, Any]:
-        """Change the adopted ``services``, and the fields of ``stack`` that describe them. Return the services.
+        """Complete the ``services``, and the fields of ``stack`` that describe them. Return the services.
 
         Raises:
             FencelineError: If no member has the address of a service, or clients cannot reach it.
@@ -89,8 +91,7 @@ class Services:
             return self._database(services)
         for name, service in services.items():
             for entry in _entries(service, "vip"):
-                entry["address"] = self._real_address(name, entry["address"])
-                entry.pop("probe_port", None)
+                self._check_address(name, entry["address"])
         self._wait_for([entry["address"] for service in services.values() for entry in _entries(service, "vip")])
         for name, service in list(services.items()):
             if "guarantees" in service:
@@ -112,14 +113,13 @@ class Services:
 
     # Addresses
 
-    def _real_address(self, service: str, adopted: str) -> str:
-        real, subnet = self._project.real_addresses.get(adopted, adopted), service_subnet(self._topology)
-        if not re.fullmatch(r"[\d.]+", real) or ipaddress.ip_address(real) not in subnet:
+    def _check_address(self, service: str, vip: str) -> None:
+        subnet = service_subnet(self._topology)
+        if not is_address(vip) or ipaddress.ip_address(vip) not in subnet:
             raise ProvisionError(
-                f"{real}, the address of {service}, is not in the service network {subnet}, where the clients are: "
+                f"{vip}, the address of {service}, is not in the service network {subnet}, where the clients are: "
                 "change the subnet, or use one of fenceline_free_addresses"
             )
-        return real
 
     def _wait_for(self, vips: list[str]) -> None:
         def are_held() -> bool:
@@ -149,15 +149,18 @@ class Services:
     # Entries
 
     def _entry(self, service: dict[str, Any], entry: Entry) -> Iterator[Entry]:
-        """Yield what the adopted ``entry`` is on the machines, unless it cannot be observed."""
+        """Yield what the described ``entry`` is on the machines, unless it cannot be observed."""
+        resource_id = entry.pop("of", None)
         if entry["kind"] == "filesystem":
             yield from self._filesystem(entry)
         elif entry["kind"] == "virtual-server":
-            yield entry | {"real_servers": self._real_servers()}
-        elif entry["kind"] in ("vip", "export") or (entry["kind"] == "daemon" and _entries(service, "export")):
+            yield entry | {"real_servers": self._real_servers(entry["real_servers"])}
+        elif entry["kind"] in ("vip", "export", "daemon"):
             yield entry
-        elif entry["kind"] == "resource":
-            application = self._application(service, entry)
+        else:
+            application = self._application(
+                service, entry, [each for each in self._resources if each.id == resource_id]
+            )
             if "port" in application or self._stack.manages_resources:
                 yield application
 
@@ -193,18 +196,14 @@ class Services:
                 yield entry | {kind.disk_field: disk.name}
                 return
 
-    def _real_servers(self) -> list[str]:
-        topology, text = self._topology, "\n".join(self._files.values())
-        network, named = topology.networks_with("service")[0], re.findall(r"^\s*real_server\s+(\S+)", text, re.M)
+    def _real_servers(self, named: list[str]) -> list[str]:
+        topology, network = self._topology, self._topology.networks_with("service")[0]
         return [node for node in topology.nodes_with("real-server") if str(address(topology, node, network)) in named]
 
-    def _application(self, service: dict[str, Any], entry: Entry) -> Entry:
-        """Return ``entry`` with the real agent, and with the socket that belongs to it, if it has one."""
+    def _application(self, service: dict[str, Any], entry: Entry, resources: list[Primitive]) -> Entry:
+        """Return ``entry`` with the socket that belongs to it, if it has one. ``resources`` has that of a CIB."""
         name = entry["agent"].rpartition(":")[2]
-        resources = [each for each in self._resources if each.type in (name, entry.get("process"))]
         kept: Entry = {key: entry[key] for key in ("kind", "agent", "monitor", "promotable") if key in entry}
-        if resources and resources[0].kind in ("ocf", "lsb", "systemd"):
-            kept["agent"] = resources[0].agent
         for member in self._hosts(service):
             owned = [
                 listener
@@ -292,19 +291,18 @@ class Services:
 
             self._cluster.poll(has_address, _ADDRESS_TIMEOUT_S, "a member to have a floating address", interval_s=1.0)
         own = [each for each in self._floating_addresses() if ipaddress.ip_address(each) in subnet]
-        database, vip = service["group"]
+        (database,) = service["group"]
         first = next(iter(self._members.values()))
-        document = yaml.safe_load(next(iter(self._files.values())))
-        login, self.password = superuser(document)
+        login, self.password = superuser(parse_patroni(self._first_file))
         port = next((each.port for each in _applications(first) if each.process == "postgres"), 5432)
         database |= {"local_disk": None, "setup": [], "packages": [], "port": port, "login": login}
         database |= {"probe": {"pgsql": DATABASE_PROBES["pgsql"]}}
         if proxy_port := primary_port(first.output("pgrep -x haproxy >/dev/null && cat /etc/haproxy/haproxy.cfg")):
             database["client_port"] = proxy_port
         if own:
-            vip["address"] = own[0]
+            service["group"].append({"kind": "vip", "address": own[0]})
         else:
-            service["group"], service["endpoints"] = [database], list(self._members)
+            service["endpoints"] = list(self._members)
         self.guarantees[name] = service.pop("guarantees")
         self._name_unobserved(services)
         return services

@@ -9,6 +9,7 @@ import pytest
 import yaml
 
 from fenceline.config.adopt.project_builder import make_project
+from fenceline.config.describe.description import read_description
 from fenceline.config.formats.source import Source
 from fenceline.config.formats.xml_tree import parse_xml
 from fenceline.config.source.input_files import classify_sources, read_input_files
@@ -76,8 +77,8 @@ def test_members_keep_the_names_of_machines_that_exist():
     pattern = re.compile(rf"(?<![\w-])({'|'.join(names)})(?![\w-])")
     files = [Source(name, pattern.sub(lambda m: renamed[m[0]], text)) for name, text in CLEAN["pacemaker"].items()]
     assert make_project(classify_sources(files)).topology.cluster_nodes == tuple(f"{name}-a" for name in names)
-    project = make_project(classify_sources(files), machine_names=[*renamed.values()])
-    assert project.topology.cluster_nodes == tuple(renamed.values())
+    description = read_description(classify_sources(files), machine_names=[*renamed.values()])
+    assert description.cluster.sections().machines == list(renamed.values())
 
 
 def test_an_adopted_project_keeps_its_runs_for_a_week(tmp_path):

@@ -4,7 +4,7 @@ import json
 
 import pytest
 
-from fenceline.config.adopt.patroni import _stack
+from fenceline.config.describe.patroni import _stack
 from fenceline.config.formats.patroni import is_synchronous, safety_margin_s, watchdog_mode
 from fenceline.stacks.patroni import status
 

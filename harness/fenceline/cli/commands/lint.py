@@ -8,6 +8,7 @@ import sys
 from collections.abc import Iterable, Sequence
 from dataclasses import replace
 
+from fenceline.config.describe.description import read_description
 from fenceline.config.formats.ha_cf import runs_pacemaker
 from fenceline.config.formats.limits import resource_limits
 from fenceline.config.formats.source import Location, oversized_numbers_explained
@@ -15,9 +16,9 @@ from fenceline.config.lint.budget import BUDGET_RULE
 from fenceline.config.lint.diagnostic import RULES, Diagnostic, run_rules
 from fenceline.config.lint.output import FORMATTERS
 from fenceline.config.source.archives import read_sources
-from fenceline.config.source.failover_budget import DEFAULT_BUDGET_S, failover_budget
-from fenceline.config.source.input_files import InputFile, classify_unpacked, unread_messages, without_secrets
-from fenceline.config.source.source_config import IncompleteConfigError, SourceConfig, read_source_config
+from fenceline.config.source.failover_budget import DEFAULT_BUDGET_S
+from fenceline.config.source.input_files import InputFile, classify_unpacked, unread_messages
+from fenceline.config.source.source_config import IncompleteConfigError, SourceConfig
 from fenceline.config.source.tools import find_tools
 from fenceline.core.errors import FencelineError
 from fenceline.core.masking import mask, masked_errors
@@ -73,24 +74,22 @@ def _rule_ids(values: Iterable[str]) -> set[str]:
 
 def _check(files: list[InputFile], ignored: set[str]) -> tuple[list[Diagnostic], list[str]]:
     """Return the diagnostics for ``files``, and a warning for each part of the cluster that could not be checked."""
-    files = without_secrets(files)
     warnings = unread_messages(file.source for file in files)
     tools = find_tools()
     if tools is None:
         warnings.append("the syntax is not checked, which needs a sandbox and `fenceline image build`")
     try:
-        config = read_source_config(files, tools)
+        description = read_description(files, tools, ignored_rules=ignored)
     except IncompleteConfigError as error:
         reason = " ".join(line.strip() for line in error.message.splitlines())
         warnings.append(f"the files are not a complete cluster, so only some rules apply: {reason}")
         return run_rules(
             error.config, DEFAULT_BUDGET_S, ignored | _undecidable_rules(error.config) | {BUDGET_RULE}
         ), warnings
+    config = description.config
     warnings += [f"{name}: not read: {reason}" for name, reason in config.skipped_files]
     warnings += [f"{file.name}: no rule checks Patroni's settings; adopt runs them" for file in config.patroni]
-    return run_rules(config, failover_budget(config).total, ignored), list(
-        dict.fromkeys([*warnings, *map(str, config.unread)])
-    )
+    return description.diagnostics, list(dict.fromkeys([*warnings, *map(str, config.unread)]))
 
 
 def _undecidable_rules(config: SourceConfig) -> set[str]:

@@ -9,6 +9,7 @@ from dataclasses import dataclass, field, replace
 from pathlib import Path
 
 from fenceline.config.adopt.dispositions import Dispositions
+from fenceline.config.describe.description import Description
 from fenceline.config.lint.diagnostic import RULES, Diagnostic
 from fenceline.config.source.failover_budget import Budget
 from fenceline.config.source.source_config import SourceConfig
@@ -33,7 +34,7 @@ class Project:
     everything that the input does not say.
     """
 
-    config: SourceConfig
+    description: Description
     topology: Topology
     budget: Budget
     diagnostics: list[Diagnostic]
@@ -44,10 +45,13 @@ class Project:
     files: dict[str, tuple[str, int]] = field(default_factory=dict)
     #: {floating address in the topology: the one in the input}
     real_addresses: dict[str, str] = field(default_factory=dict)
-    #: {member of a CIB: its machine in the topology}
-    machines: dict[str, str] = field(default_factory=dict)
     #: Whether reports about the project may show lines of the input.
     quotes_input: bool = True
+
+    @property
+    def config(self) -> SourceConfig:
+        """The parsed input."""
+        return self.description.config
 
     def without_input_text(self) -> Project:
         """Return a copy for the reports that are committed. It has locations, but no message that may quote a line."""

@@ -9,9 +9,6 @@ from fenceline.config.adopt.installation import Installation
 from fenceline.config.lint.diagnostic import Diagnostic
 from fenceline.config.source.failover_budget import Budget
 
-#: The value of ``stack.config`` in an adopted topology.
-CONFIG = "../adopted"
-
 
 @dataclass(frozen=True, slots=True)
 class Adoption:
@@ -22,7 +19,6 @@ class Adoption:
         questions: (location, question, assumed answer) for everything that the input does not say.
         limitations: Behaviours by design that make a scenario fail.
         addresses: {floating address in the input: the one in the topology}
-        machines: {member of a CIB: its machine}
         files: Further files of the project, as (text, mode) by path.
     """
 
@@ -32,5 +28,9 @@ class Adoption:
     questions: list[tuple[str, str, str]]
     limitations: list[Diagnostic] = field(default_factory=list)
     addresses: dict[str, str] = field(default_factory=dict)
-    machines: dict[str, str] = field(default_factory=dict)
     files: dict[str, tuple[str, int]] = field(default_factory=dict)
+
+
+def with_files(stack: dict[str, Any]) -> dict[str, Any]:
+    """Return the section ``stack`` with the folder of the adopted files."""
+    return {"kind": stack["kind"], "config": "../adopted"} | stack

@@ -14,6 +14,7 @@ from fenceline.attach.discovery import Listener, Member
 from fenceline.attach.firewall import Nftables
 from fenceline.attach.settings import EACH_NODE, FILE, AttachError, AttachSettings, Host, Interface
 from fenceline.config.adopt.adopted_project import Project
+from fenceline.config.describe.pacemaker import CibCluster
 from fenceline.config.formats.cib.view import Primitive
 from fenceline.config.formats.corosync import value_of
 from fenceline.config.formats.drbd import endpoints
@@ -60,8 +61,8 @@ class _Mapper:
         self._probe_host = probe_host
         self._project, self._topology = project, project.topology
         by_name = {member.name: member for member in members}
-        if project.machines:
-            self._members = {machine: by_name[name] for name, machine in project.machines.items()}
+        if isinstance(cluster := project.description.cluster, CibCluster):
+            self._members = {machine: by_name[name] for name, machine in cluster.members.names.items()}
         else:
             self._members = dict(zip(self._topology.cluster_nodes, members, strict=False))
         self._first = members[0]

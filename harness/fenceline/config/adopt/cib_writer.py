@@ -12,10 +12,9 @@ from dataclasses import replace
 
 from fenceline.config.adopt.bmc_login import USER_PARAMETERS, use_virtual_bmc_login
 from fenceline.config.adopt.cib_serializer import serialize_cib
-from fenceline.config.adopt.cib_topology import PING_AGENTS, CibTopology
+from fenceline.config.adopt.cib_topology import CibTopology
 from fenceline.config.adopt.installation import Installation
 from fenceline.config.adopt.project_paths import is_executed_on_host
-from fenceline.config.adopt.sbd import DISK_PARAMETERS
 from fenceline.config.adopt.software.recipe import Recipe
 from fenceline.config.adopt.stubs import (
     Stub,
@@ -23,6 +22,9 @@ from fenceline.config.adopt.stubs import (
     fence_plugin,
 )
 from fenceline.config.convert.pacemaker.fence_levels import PDU_AGENT
+from fenceline.config.describe.fencing import DISK_PARAMETERS
+from fenceline.config.describe.resources import PING_AGENTS
+from fenceline.config.describe.services import allowed_members
 from fenceline.config.formats.cib.builder import add_pairs, remove_pairs
 from fenceline.config.formats.cib.fencing import TEST_ONLY_AGENTS, fence_targets, is_sbd
 from fenceline.config.formats.cib.values import score_or_zero
@@ -190,12 +192,12 @@ class CibWriter:
             if device.type in NON_ISOLATING_AGENTS:
                 self._keep_non_isolating(element, device)
                 continue
-            if self._cib_topology.fencing.reserved_disks and device.type in RESERVATION_AGENTS:
+            if self._cib_topology.reserved_disks and device.type in RESERVATION_AGENTS:
                 self._use_fence_scsi(element, device)
                 continue
             targets = fence_targets(device)
             machines = [self._cib_topology.layout.machine(host) for host in targets]
-            if device.id in self._cib_topology.levels.pdu_of:
+            if device.id in self._cib_topology.cluster.fencing.levels.pdu_of:
                 self._use_virtual_pdu(element, device)
             elif device.type in IPMI_AGENTS and len(targets) == 1 and machines[0]:
                 self._use_virtual_bmc(element, device, machines[0])
@@ -208,7 +210,7 @@ class CibWriter:
 
     def _use_sbd_luns(self, element: Element, device: Primitive) -> None:
         """Name the LUNs themselves, since fence_sbd follows only one symbolic link."""
-        disks = self._cib_topology.fencing.sbd_disks
+        disks = self._cib_topology.sbd_disks
         for pair in _parameter_pairs(element):
             if (name := pair.get("name")) in DISK_PARAMETERS:
                 pair.attributes["value"] = disks.with_luns(pair.get("value"), device.location_of(name))
@@ -233,7 +235,7 @@ class CibWriter:
 
     def _use_fence_scsi(self, element: Element, device: Primitive) -> None:
         """Use fence_scsi on the disks that the device names, or on all disks if none of those is known."""
-        links, disks = self._cib_topology.volumes.links, self._cib_topology.fencing.reserved_disks
+        links, disks = self._cib_topology.volumes.links, self._cib_topology.reserved_disks
         named = [links.get(disk, disk) for disk in re.split(r"[,\s]+", device.value("devices"))]
         reserved = [disk for disk in named if disk in disks] or disks
         element.attributes["type"] = "fence_scsi"
@@ -284,7 +286,7 @@ class CibWriter:
 
     def _use_virtual_pdu(self, element: Element, device: Primitive) -> None:
         """Point a PDU device at the same outlets of a virtual PDU, which supports only one agent."""
-        pdu = self._cib_topology.levels.pdu_of[device.id]
+        pdu = self._cib_topology.cluster.fencing.levels.pdu_of[device.id]
         element.attributes["type"] = PDU_AGENT
         parameters = {"ip": f"@pdu {pdu}@", "community": "@bmc-password@"}
         for block in element.all("instance_attributes"):
@@ -397,7 +399,7 @@ class CibWriter:
         """Give a clone one instance for each node that may run it. The others would be reported as stopped."""
         for name, clone in self._cib.clones.items():
             primitives = self._cib.primitives_in.get(name)
-            count = len(self._cib_topology.allowed_members(primitives[0])) if primitives else 0
+            count = len(allowed_members(self._cib_topology.config, primitives[0])) if primitives else 0
             configured = self._cib.meta_of(clone).get("clone-max", (str(len(self._cib.nodes)), ""))[0]
             if 0 < count < score_or_zero(configured):
                 element = next(other for other in root.walk() if (other.tag, other.get("id")) == (clone.tag, name))
@@ -410,7 +412,9 @@ class CibWriter:
     def _set_node_ids(self, root: Element) -> None:
         """Give the members the node ids that Corosync uses."""
         for node in (node for block in root.all("nodes") for node in block.all("node")):
-            number = self._cib_topology.layout.node_ids.get(self._cib_topology.layout.machine(node.get("uname")) or "")
+            number = self._cib_topology.layout.members.node_ids.get(
+                self._cib_topology.layout.machine(node.get("uname")) or ""
+            )
             if number is not None:
                 node.attributes["id"] = str(number)
 

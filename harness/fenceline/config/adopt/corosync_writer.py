@@ -9,7 +9,8 @@ import re
 from collections.abc import Iterator
 
 from fenceline.config.adopt.dispositions import Dispositions
-from fenceline.config.adopt.network_layout import QUORUM_HOST, Layout
+from fenceline.config.adopt.network_layout import Layout
+from fenceline.config.describe.membership import QUORUM_HOST
 from fenceline.config.formats.blocks import Directive
 from fenceline.config.source.source_config import BlockFile, multicast_rings
 from fenceline.model.addressing import address
@@ -69,7 +70,7 @@ def _nodelist_lines(
         "there is no nodelist: one is added, with addresses in the same networks, and knet replaces multicast",
     )
     yield "nodelist {"
-    for machine, number in layout.node_ids.items():
+    for machine, number in layout.members.node_ids.items():
         yield "    node {"
         yield f"        name: {machine}"
         yield f"        nodeid: {number}"
@@ -87,7 +88,7 @@ def _block_lines(
     yield f"{indent}{' '.join(block.words)} {{"
     member = None
     if block.name == "node":
-        member = layout.machine_of(block)
+        member = layout.members.machine_of(block)
         if member is not None:
             rings = topology.networks_with("heartbeat")[: multicast_rings(corosync)]
             addresses = [str(address(topology, member, ring)) for ring in rings]
@@ -109,9 +110,11 @@ def _block_lines(
             value = new_address
         elif member is not None and key == "name":
             value = member
-        elif member is not None and key == "nodeid" and value != str(layout.node_ids[member]):
-            dispositions.record(corosync.at(directive), "stood in", f"the id {value} becomes {layout.node_ids[member]}")
-            value = str(layout.node_ids[member])
+        elif member is not None and key == "nodeid" and value != str(layout.members.node_ids[member]):
+            dispositions.record(
+                corosync.at(directive), "stood in", f"the id {value} becomes {layout.members.node_ids[member]}"
+            )
+            value = str(layout.members.node_ids[member])
         elif block.name == "net" and key == "host":
             dispositions.record(
                 corosync.at(directive), "stood in", f"the quorum device {value} runs on the machine {QUORUM_HOST}"
@@ -150,5 +153,5 @@ def _missing_node_settings(node: Directive, member: str, layout: Layout, address
     if "name" not in keys:
         yield f"name: {member}"
     if "nodeid" not in keys:
-        yield f"nodeid: {layout.node_ids[member]}"
+        yield f"nodeid: {layout.members.node_ids[member]}"
     yield from (f"ring{index}_addr: {link}" for index, link in enumerate(addresses) if f"ring{index}_addr" not in keys)

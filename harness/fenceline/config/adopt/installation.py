@@ -9,12 +9,13 @@ from pathlib import PurePosixPath
 
 from fenceline.config.adopt import stubs
 from fenceline.config.adopt.dispositions import Dispositions
-from fenceline.config.adopt.project_paths import installed_path, is_executed_on_host, why_not_installable
+from fenceline.config.adopt.project_paths import is_executed_on_host, why_not_installable
 from fenceline.config.adopt.software.recipe import Recipe, before_start_path, unit_name
 from fenceline.config.adopt.supplied import Edit, Supplied, renamed
 from fenceline.config.convert.members import Members
 from fenceline.config.formats.cib.view import Primitive
 from fenceline.config.source.file_kinds import tool_that_printed
+from fenceline.config.source.guest_paths import installed_path
 from fenceline.config.source.input_files import InputFile
 from fenceline.config.source.source_config import SourceConfig
 from fenceline.core.errors import FencelineError

@@ -5,23 +5,20 @@ from __future__ import annotations
 
 import functools
 import ipaddress
-import itertools
 import re
 from collections.abc import Collection
 from typing import Any
 
 from fenceline.config.adopt.dispositions import Dispositions
-from fenceline.config.convert.members import Members
-from fenceline.config.formats.blocks import Directive
+from fenceline.config.describe.membership import Membership
+from fenceline.config.describe.resources import floating_addresses
 from fenceline.config.formats.cib.fencing import fence_targets
-from fenceline.config.formats.cib.view import Cib, Primitive
-from fenceline.config.source.agent_catalog import ADDRESS_AGENTS, CLOUD_ADDRESS_AGENTS
+from fenceline.config.formats.cib.view import Primitive
+from fenceline.config.formats.corosync import value_of
 from fenceline.config.source.fence_devices import ADDRESS_PARAMETERS, IPMI_AGENTS
 from fenceline.config.source.source_config import SourceConfig, interfaces_of, multicast_rings
 from fenceline.core.errors import FencelineError
-from fenceline.model.units import format_duration
 
-QUORUM_HOST = "quorum-host"
 #: The clients' network, if the input has no private address.
 FALLBACK_NETWORK = ipaddress.IPv4Network("192.168.99.0/24")
 #: The dummy interface for IPv6 addresses. The test cluster's networks are IPv4 only.
@@ -32,20 +29,6 @@ _FIRST_OWN_NETWORK = 90  # The networks that the input does not define are in 10
 _MACHINE_HOSTS = range(11, 61)  # The usual host numbers of machines; see model/addressing.py.
 _SERVICE_HOSTS = (*range(11, 27), 71)  # Those of the members and of a client machine.
 _FREE_HOSTS = range(10, 254)  # The others belong to the harness's clients and their router.
-
-
-def floating_addresses(cib: Cib) -> list[tuple[Primitive, str]]:
-    """Return (resource, its address as written) for the resources that move an address between the members.
-
-    Those that add it to an interface come first, because a cloud's agent may only route the same address there.
-    """
-    addresses = []
-    for resource in cib.resources:
-        parameters = CLOUD_ADDRESS_AGENTS.get(resource.type, ("ip",) if "ip" in resource.type.lower() else ())
-        text = next(filter(None, map(resource.value, parameters)), "").split("/")[0]
-        if text and resource.kind == "ocf" and resource.clone is None and resource.type != "IPsrcaddr":
-            addresses.append((resource, text))
-    return sorted(addresses, key=lambda item: item[0].type not in ADDRESS_AGENTS)
 
 
 class Layout:
@@ -62,11 +45,13 @@ class Layout:
             reproduce it.
     """
 
-    def __init__(self, config: SourceConfig, dispositions: Dispositions) -> None:
+    def __init__(self, config: SourceConfig, members: Membership, dispositions: Dispositions) -> None:
         self._config, self._dispositions = config, dispositions
-        self.names = self._machine_names()
-        self.members = Members(self.names)
-        self._nodes = {self._name_of(node): node for node in config.corosync_nodes}
+        self.members, self.names, self._nodes = members, members.names, members.nodes
+        for name, node in config.require_cib.nodes.items():
+            if (machine := self.names[name]) != name:
+                why = f"{name} is renamed to {machine}, in the CIB and in corosync.conf"
+                dispositions.record(config.require_cib.at(node), "stood in", why)
         self.device: str | None = None
         self.vips: dict[str, ipaddress.IPv4Address] = {}
         self.new_addresses: dict[str, str] = {}
@@ -81,55 +66,9 @@ class Layout:
         for resource, text in addresses:
             self._place(resource, text)
 
-    def _machine_names(self) -> dict[str, str]:
-        names: dict[str, str] = {}
-        for name in self._config.members:
-            machine = self._config.machine_name(name, "node")
-            while machine in (*names.values(), "client", QUORUM_HOST, "storage-host", "nfs-server"):
-                machine = f"{machine[:28]}-x"
-            names[name] = machine
-            if machine != name and self._config.cib is not None and name in self._config.cib.nodes:
-                self._dispositions.record(
-                    self._config.cib.at(self._config.cib.nodes[name]),
-                    "stood in",
-                    f"{name} is renamed to {machine}, in the CIB and in corosync.conf",
-                )
-        return names
-
     def machine(self, name: str) -> str | None:
         """Return the machine of the member ``name``, which may be a short or a fully qualified name."""
         return self.members.machine(name)
-
-    @functools.cached_property
-    def node_ids(self) -> dict[str, int]:
-        """The Corosync node id of each machine: the configured one, or a free one. knet's ids have 16 bits."""
-        configured = {
-            self.names[name]: int(number)
-            for name, node in self._nodes.items()
-            if name in self.names and re.fullmatch(r"[1-9]\d{0,9}", number := _value(node, "nodeid"))
-            if int(number) < 2**16
-        }
-        free = (number for number in itertools.count(1) if number not in configured.values())
-        return {
-            machine: configured[machine] if machine in configured else next(free) for machine in self.names.values()
-        }
-
-    def machine_of(self, node: Directive) -> str | None:
-        """Return the machine of a nodelist entry, matched by its name, an address, or its node id in the CIB."""
-        return self.machine(self._name_of(node))
-
-    def _name_of(self, node: Directive) -> str:
-        values = {directive.name.rstrip(":"): directive.value for directive in node.body or ()}
-        for key in ("name", "ring0_addr", "ring1_addr"):
-            value = values.get(key, "")
-            if value in self._config.members:
-                return value
-            matches = [name for name in self._config.members if value and name.split(".")[0] == value.split(".")[0]]
-            if len(matches) == 1 and not re.fullmatch(r"[\d.]+", value):
-                return matches[0]
-        number = values.get("nodeid", "")
-        cib = self._config.cib
-        return next((name for name, element in cib.nodes.items() if element.get("id") == number), "") if cib else ""
 
     def _rings(self) -> list[tuple[ipaddress.IPv4Network | None, dict[str, ipaddress.IPv4Address]]]:
         """Return the network and the members' addresses of each link. The network is None if the test cluster
@@ -150,7 +89,7 @@ class Layout:
             addresses = {
                 name: address
                 for name, node in self._nodes.items()
-                if (address := _ipv4(_value(node, f"ring{ring}_addr"))) is not None
+                if (address := _ipv4(value_of(node, f"ring{ring}_addr"))) is not None
             }
             networks = {_network(address) for address in addresses.values()}
             network = networks.pop() if len(networks) == 1 and addresses.keys() == self.names.keys() else None
@@ -170,8 +109,8 @@ class Layout:
         corosync = self._config.corosync
         rings: list[tuple[ipaddress.IPv4Network | None, dict[str, ipaddress.IPv4Address]]] = []
         if corosync:
-            for interface in sorted(interfaces_of(corosync), key=lambda interface: _value(interface, "ringnumber")):
-                address = _ipv4(_value(interface, "bindnetaddr"))
+            for interface in sorted(interfaces_of(corosync), key=lambda interface: value_of(interface, "ringnumber")):
+                address = _ipv4(value_of(interface, "bindnetaddr"))
                 network = _network(address) if address else None
                 if network is None or not network.is_private or any(network == other for other, _ in rings):
                     rings.append((None, {}))
@@ -343,31 +282,6 @@ class Layout:
         management = next(map(_network, self.bmcs.values()), f"10.{base}.4.0/24")
         networks["management"] = {"role": "management", "subnet": str(management)}
         return networks
-
-    def timing(self) -> dict[str, str]:
-        """Return the token timeout as Corosync calculates it, and the consensus timeout if set, for the judge."""
-        corosync = self._config.corosync
-        token_setting = corosync.last("totem", "token") if corosync else None
-        token = (
-            int(token_setting.value) / 1000
-            if token_setting and re.fullmatch(r"[1-9]\d{0,6}", token_setting.value)
-            else 3.0
-        )
-        coefficient = corosync.last("totem", "token_coefficient") if corosync else None
-        per_node = (
-            int(coefficient.value) / 1000 if coefficient and re.fullmatch(r"\d{1,6}", coefficient.value) else 0.65
-        )
-        effective_token = max(0.1, token + per_node * max(0, len(self.names) - 2))
-        consensus = corosync.last("totem", "consensus") if corosync else None
-        timing = {"token": format_duration(round(effective_token, 3))}
-        if consensus and re.fullmatch(r"[1-9]\d{0,6}", consensus.value):
-            timing["consensus"] = format_duration(int(consensus.value) / 1000)
-        return timing
-
-
-def _value(node: Directive, key: str) -> str:
-    matches = [directive for directive in node.body or () if directive.name.rstrip(":") == key]
-    return matches[-1].value if matches else ""
 
 
 def _spare_address(occupied: Collection[ipaddress.IPv4Address], usual: Collection[int], index: int) -> str | None:

@@ -8,26 +8,24 @@ from collections.abc import Iterator
 from dataclasses import replace
 
 from fenceline.config.adopt.adoption import Adoption
-from fenceline.config.adopt.cib_topology import CibTopology, check_unique_ids
+from fenceline.config.adopt.cib_topology import CibTopology
 from fenceline.config.adopt.cib_writer import CibWriter
 from fenceline.config.adopt.corosync_writer import corosync_text
 from fenceline.config.adopt.dispositions import Dispositions
 from fenceline.config.adopt.installation import Installation
 from fenceline.config.adopt.project_paths import why_not_installable
-from fenceline.config.adopt.running_state import as_running
-from fenceline.config.adopt.saved_state import without_saved_state
 from fenceline.config.adopt.sbd import install_sbd
 from fenceline.config.adopt.supplied import Supplied
 from fenceline.config.convert.cluster_conf_cib import untranslated_attributes
+from fenceline.config.describe.pacemaker import CibCluster
+from fenceline.config.describe.saved_state import AGENT_STATE
 from fenceline.config.formats.cluster_conf import differing_fence_actions
-from fenceline.config.lint.diagnostic import Diagnostic
-from fenceline.config.source.allow_lists import check_names
-from fenceline.config.source.equivalent_cib import with_cluster_conf_cib
+from fenceline.config.formats.source import Source
+from fenceline.config.formats.xml_tree import Element
 from fenceline.config.source.input_files import InputFile
 from fenceline.config.source.source_config import SourceConfig
 from fenceline.core.errors import FencelineError
 from fenceline.model.topology import Topology
-from fenceline.stacks.state import ClusterState
 
 #: The signs of Pacemaker 3 in a CIB or in crm text. Debian 13 has it.
 _PACEMAKER_3 = re.compile(r'validate-with="pacemaker-4|dc-version\W+(value\W+)?3\.')
@@ -40,32 +38,23 @@ _HAS_RUN = "/var/lib/pacemaker/cib/cib.xml.sig"
 
 
 def adopt_pacemaker(
-    config: SourceConfig,
-    name: str,
-    budget: str | None,
-    dispositions: Dispositions,
-    forced_stubs: frozenset[str],
-    diagnostics: list[Diagnostic],
-    state: ClusterState | None,
+    cluster: CibCluster, name: str, dispositions: Dispositions, forced_stubs: frozenset[str]
 ) -> Adoption:
-    """Adopt the cluster of ``config``. See ``make_project`` for the arguments.
+    """Adopt ``cluster``. See ``make_project`` for the arguments.
 
     Raises:
-        FencelineError: If the CIB is invalid, or has nothing that could be observed.
+        FencelineError: If it has nothing that could be observed.
     """
-    config = _translate_cluster_conf(config, dispositions) if config.cluster_conf is not None else config
-    cib = config.require_cib
-    check_names(cib.source, cib.as_written)
-    check_unique_ids(cib)
-    known = {resource.id for resource in cib.resources}
+    config, cib = cluster.config, cluster.config.require_cib
+    known = {each.id for each in cib.resources} | {each.get("id") for each in cluster.unused if each.tag == "primitive"}
     if forced_stubs - known:
         raise FencelineError(
             f"--stub {', '.join(sorted(forced_stubs - known))}: no such resource; there are {', '.join(sorted(known))}"
         )
-    config = as_running(config, state, dispositions) if state else config
-    config = without_saved_state(config, dispositions, is_running=state is not None)
-    suspects = _suspect_resources(config, diagnostics)
-    described = CibTopology(config, name, budget, dispositions, forced_stubs, suspects, state)
+    if config.cluster_conf is not None:
+        _record_translation(*config.cluster_conf, dispositions)
+    _record_state(cluster, dispositions)
+    described = CibTopology(cluster, name, dispositions, forced_stubs)
     is_too_old = _choose_release(described)
     topology, installation = described.install()
     installation.not_tested += ["Pacemaker 3: the guests have Pacemaker 2.1, which may be too old"] * is_too_old
@@ -82,13 +71,13 @@ def adopt_pacemaker(
         assumed = f"{', '.join(config.members)}, inferred from {config.members_inferred_from}"
         described.questions.append((cib.source.name, "Which nodes are the members? No file lists them.", assumed))
     if topology.fencing.sbd is not None:
-        install_sbd(config, described.fencing.sbd_disks, described.layout.members, installation, dispositions)
+        install_sbd(config, described.sbd_disks, described.layout.members, installation, dispositions)
     _add_drop_ins(config, installation)
     installation.run(
         *_locks_setup(config, topology, dispositions), *dict.fromkeys(_tickets_setup(config, dispositions))
     )
     _record_other_files(config, dispositions)
-    return replace(described.adoption(installation), files=files, machines=described.layout.names)
+    return replace(described.adoption(installation), files=files)
 
 
 def _choose_release(described: CibTopology) -> bool:
@@ -102,10 +91,25 @@ def _choose_release(described: CibTopology) -> bool:
     return False
 
 
-def _translate_cluster_conf(config: SourceConfig, dispositions: Dispositions) -> SourceConfig:
-    """Return ``config`` with the CIB for its cluster.conf, and record what the translation drops."""
-    assert config.cluster_conf is not None
-    source, root = config.cluster_conf
+def _record_state(cluster: CibCluster, dispositions: Dispositions) -> None:
+    """Record what the CIB of normal operation lacks. A switch may have been forgotten, and so is an alteration."""
+    cib = cluster.config.require_cib
+    for bundle in cluster.bundles:
+        dispositions.record(cib.at(bundle), "stood in", f"the bundle {bundle.get('id')} becomes a group")
+    for element in cluster.unused:
+        dispositions.record(cib.at(element), "left out", f"{element.get('id')}: not in use on the cluster")
+    for pair in cluster.saved_state:
+        why = f"{pair.get('name')}={pair.get('value')} is saved run-time state: the cluster is tested without it"
+        dispositions.record(cib.at(pair), "left out", why)
+        name = pair.get("name").replace("_", "-")
+        is_in_effect = cluster.state is not None and name in ("standby", "target-role")
+        if not (is_in_effect or AGENT_STATE.fullmatch(pair.get("name"))):
+            change = f"{name} is removed. Save the configuration while the cluster is in normal operation"
+            dispositions.record_alteration(cib.at(pair), change, "always")
+
+
+def _record_translation(source: Source, root: Element, dispositions: Dispositions) -> None:
+    """Record what the CIB for the cluster.conf ``root`` lacks."""
     same = "failover domains, recovery, votes, fence devices and start order"
     dispositions.record(source.name, "translated", f"Pacemaker replaces cman and rgmanager, with the same {same}")
     for element, pairs in untranslated_attributes(root):
@@ -114,19 +118,6 @@ def _translate_cluster_conf(config: SourceConfig, dispositions: Dispositions) ->
         dispositions.record_alteration(source.at(element.line), "the quorum disk is left out", "member-loss")
     for node, message in differing_fence_actions(root):
         dispositions.record(source.at(node.line), "left out", message)
-    return with_cluster_conf_cib(config)
-
-
-def _suspect_resources(config: SourceConfig, diagnostics: list[Diagnostic]) -> frozenset[str]:
-    """Return the ids of the resources whose failure would not be detected or recovered. Scenarios kill these."""
-    return frozenset(
-        resource.id
-        for resource in config.require_cib.resources
-        for diagnostic in diagnostics
-        if not diagnostic.is_note
-        and "is killed" in diagnostic.shown_by
-        and re.match(rf"{re.escape(resource.id)}[: ]", diagnostic.message)
-    )
 
 
 def _add_other_corosync(described: CibTopology, topology: Topology, installation: Installation, first: str) -> None:

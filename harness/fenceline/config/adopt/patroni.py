@@ -9,31 +9,28 @@ from typing import Any
 
 import yaml
 
-from fenceline.config.adopt.adoption import CONFIG, Adoption
+from fenceline.config.adopt.adoption import Adoption, with_files
 from fenceline.config.adopt.dispositions import Dispositions
 from fenceline.config.adopt.installation import Installation
 from fenceline.config.adopt.network_layout import FALLBACK_NETWORK
 from fenceline.config.adopt.software.postgresql import SITE_SETTINGS
-from fenceline.config.adopt.software.recipe import ASYNCHRONOUS_RPO, SITE_SETTING
+from fenceline.config.adopt.software.recipe import SITE_SETTING
 from fenceline.config.adopt.supplied import Supplied
 from fenceline.config.convert.members import Members
 from fenceline.config.convert.validation import validate_topology
+from fenceline.config.describe.applications import ASYNCHRONOUS_RPO
+from fenceline.config.describe.patroni import PatroniCluster
 from fenceline.config.formats.names import identifier
 from fenceline.config.formats.patroni import (
     dynamic_settings,
     is_on,
     is_synchronous,
     parse_patroni,
-    patroni_timeout_s,
-    safety_margin_s,
     section,
-    watchdog_mode,
 )
-from fenceline.config.source.failover_budget import failover_budget
 from fenceline.config.source.input_files import InputFile
 from fenceline.config.source.source_config import SourceConfig
 from fenceline.model.topology import Topology
-from fenceline.model.units import format_duration
 from fenceline.stacks.patroni.config import WATCHDOG, patroni_yml
 
 _Path = tuple[str, ...]
@@ -54,50 +51,31 @@ _FROM_TEST_CLUSTER: tuple[_Path, ...] = (
 _SITE_KEYS = ("config_dir", "custom_conf", "callbacks", "create_replica_methods", "recovery_conf", "pre_promote")
 
 
-def adopt_patroni(
-    config: SourceConfig, name: str, budget: str | None, dispositions: Dispositions, _forced_stubs: frozenset[str]
-) -> Adoption:
-    """Adopt the cluster of ``config``. etcd runs on the members, and keepalived holds an address on the primary.
-
-    Raises:
-        FencelineError: If a file is not a YAML mapping.
-    """
-    files: dict[str, InputFile] = {}
+def adopt_patroni(cluster: PatroniCluster, name: str, dispositions: Dispositions) -> Adoption:
+    """Adopt ``cluster``. etcd runs on the members, and keepalived holds an address on the primary."""
+    config, files, sections = cluster.config, cluster.files, cluster.sections()
     for file in config.patroni:
-        document = parse_patroni(file.source)
-        if files.setdefault(config.machine_name(str(document.get("name", "db")), "db"), file) is not file:
+        if not any(file is own for own in files.values()):
             change = "another file has the same member name, so this one is left out. Give each member its own name"
             dispositions.record_alteration(file.name, change, "always")
-        if "pre_promote" in section(document, "postgresql"):
+        if "pre_promote" in section(parse_patroni(file.source), "postgresql"):
             dispositions.record_alteration(file.name, "pre_promote is left out. Use provision", "member-loss")
     names, documents = list(files), [parse_patroni(file.source) for file in files.values()]
     spare = (each for number in range(len(names) + 1, 10) if (each := f"member-{number}") not in names)
     machines = [*names, *(next(spare) for _ in range(_MIN_MEMBERS - len(names)))]
-    limits = failover_budget(config, budget)
-    stack = _stack(documents[0])
-    guarantees = {"off": {"rpo": ASYNCHRONOUS_RPO}, "on": {"rpo": "0s"}, "strict": {"write_quorum": 2}}
+    sections.services["pgsql"]["group"].append({"kind": "vip", "address": str(FALLBACK_NETWORK[200])})
     raw = {
         "name": identifier(name, "adopted"),
         "description": "adopted from " + ", ".join(file.name for file in config.files)[:200],
-        "form_deadline": format_duration(180 + 2 * limits.total),
+        "form_deadline": sections.form_deadline,
         "nodes": {machine: {} for machine in machines},
         "networks": {
             "service": {"role": "service", "subnet": str(FALLBACK_NETWORK)},
             "management": {"role": "management", "subnet": "10.90.4.0/24"},
         },
-        "stack": stack,
-        "fencing": {"method": "none"},
-        "services": {
-            "pgsql": {
-                "group": [
-                    {"kind": "resource", "daemon": "postgresql-patroni"},
-                    {"kind": "vip", "address": str(FALLBACK_NETWORK[200])},
-                ],
-                "domain": {"ordered": False},
-                "failover_budget": format_duration(limits.total),
-                "guarantees": guarantees[stack["synchronous_mode"]],
-            }
-        },
+        "stack": with_files(sections.stack),
+        "fencing": sections.fencing,
+        "services": sections.services,
     }
     topology = validate_topology(raw, config.patroni[0].name)
     installation = Installation(config, Members({machine: machine for machine in machines}), {}, dispositions)
@@ -107,7 +85,7 @@ def adopt_patroni(
         installation.add("/etc/patroni/config.yml", yaml.safe_dump(document, sort_keys=False), machine=machine)
         if own == index:
             _record_changes(files[machine], documents[own], document, dispositions)
-    _add_watchdog_rules(config, stack["watchdog"], installation, dispositions)
+    _add_watchdog_rules(config, sections.stack["watchdog"], installation, dispositions)
     if _can_rewind(documents[0]):
         installation.run(_ENABLE_CHECKSUMS)
     installation.not_tested.append("etcd's own settings, and the way by which clients find the primary")
@@ -119,7 +97,7 @@ def adopt_patroni(
         dispositions.record_alteration(config.patroni[0].name, change, "member-loss")
     is_async = not is_synchronous(documents[0])
     questions = [(config.patroni[0].name, "How much may a failover lose?", f"an RPO of {ASYNCHRONOUS_RPO}")] * is_async
-    return Adoption(raw, installation, limits, questions)
+    return Adoption(raw, installation, sections.budget, questions)
 
 
 def _add_watchdog_rules(
@@ -139,23 +117,6 @@ def _can_rewind(document: dict[str, Any]) -> bool:
     """Return whether the real database has checksums or ``wal_log_hints``, which Patroni switches on by default."""
     hints = section(dynamic_settings(document), "postgresql", "parameters").get("wal_log_hints", True)
     return is_on(hints) or "data-checksums" in str(section(document, "bootstrap").get("initdb"))
-
-
-def _stack(document: dict[str, Any]) -> dict[str, Any]:
-    dynamic = dynamic_settings(document)
-    mode = "strict" if is_on(dynamic.get("synchronous_mode_strict")) else "on"
-    folder = "/".join(filter(None, (str(document.get("namespace", "service")).strip("/"), str(document.get("scope")))))
-    return {
-        "kind": "patroni",
-        "config": CONFIG,
-        **{key: format_duration(patroni_timeout_s(document, key)) for key in ("ttl", "loop_wait", "retry_timeout")},
-        "watchdog": watchdog_mode(document),
-        "safety_margin": format_duration(safety_margin_s(document)),
-        "synchronous_mode": mode if is_synchronous(document) else "off",
-        "failsafe_mode": is_on(dynamic.get("failsafe_mode")),
-        "members_key": f"/{folder}/members/",
-        "etcd_api": 2 if "etcd" in document and "etcd3" not in document else 3,
-    }
 
 
 def _adapted(original: dict[str, Any], topology: Topology, machine: str, is_own: bool) -> dict[str, Any]:

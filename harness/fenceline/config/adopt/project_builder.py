@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import json
 import re
-from collections.abc import Collection
 from dataclasses import replace
 from typing import Any
 
@@ -21,16 +20,20 @@ from fenceline.config.adopt.keepalived.topology import adopt_keepalived
 from fenceline.config.adopt.pacemaker import adopt_pacemaker
 from fenceline.config.adopt.patroni import adopt_patroni
 from fenceline.config.adopt.project_paths import harmless_name
-from fenceline.config.adopt.running_state import running_diagnostics
 from fenceline.config.adopt.service_cable import service_cable
 from fenceline.config.convert.validation import validate_topology
+from fenceline.config.describe.description import Description, read_description
+from fenceline.config.describe.heartbeat import HeartbeatCluster
+from fenceline.config.describe.keepalived import KeepalivedCluster
+from fenceline.config.describe.pacemaker import CibCluster
+from fenceline.config.describe.patroni import PatroniCluster
 from fenceline.config.formats.cib.view import short_name
 from fenceline.config.formats.names import identifier
 from fenceline.config.formats.patroni import parse_patroni
 from fenceline.config.formats.source import Location, oversized_numbers_explained
 from fenceline.config.lint.budget import BUDGET_RULE
 from fenceline.config.lint.diagnostic import Diagnostic, ranked_groups, run_rules
-from fenceline.config.source.failover_budget import DEFAULT_BUDGET_S, Budget, failover_budget
+from fenceline.config.source.failover_budget import DEFAULT_BUDGET_S, Budget
 from fenceline.config.source.file_kinds import CIB_KINDS
 from fenceline.config.source.input_files import (
     NO_TEXT,
@@ -38,7 +41,7 @@ from fenceline.config.source.input_files import (
     unread_messages,
     without_secrets,
 )
-from fenceline.config.source.source_config import MembershipOnlyError, SourceConfig, read_source_config
+from fenceline.config.source.source_config import MembershipOnlyError, SourceConfig
 from fenceline.config.source.tool_readers import refusals, verification_errors
 from fenceline.config.source.tools import Tools, ToolsError
 from fenceline.core.errors import FencelineError
@@ -80,7 +83,6 @@ def make_project(
     forced_stubs: frozenset[str] = frozenset(),
     tools: Tools | None = None,
     state: ClusterState | None = None,
-    machine_names: Collection[str] = (),
 ) -> Project:
     """Build the project for the cluster in ``files``. Only the copies in ``config/`` contain the files' secrets.
 
@@ -91,17 +93,22 @@ def make_project(
         forced_stubs: Ids of resources that get a stub (a dummy agent) even though their software could run.
         tools: If given, they read crm text, and validate the generated files.
         state: That of the running Pacemaker cluster. Its stopped resources and its bans then count as intended.
-        machine_names: Those of the machines on which the files were found. Members with these names keep them.
 
     Raises:
         FencelineError: If the files cannot be parsed, are incomplete, or describe a cluster that cannot run. The
             message has the location, and any diagnostics that could still be determined.
     """
-    masked = without_secrets(files)
-    sources = [file.source for file in masked]
+    sources = [file.source for file in without_secrets(files)]
     try:
         with oversized_numbers_explained(sources):
-            project = _adopt(masked, name, explicit_budget, forced_stubs, tools, state, machine_names)
+            try:
+                description = read_description(files, tools, budget=explicit_budget, state=state)
+            except MembershipOnlyError as error:
+                raise _with_diagnostics(error, run_rules(error.config, DEFAULT_BUDGET_S, {BUDGET_RULE})) from error
+            try:
+                project = _build_project(description, name, forced_stubs, tools)
+            except FencelineError as error:
+                raise _with_diagnostics(error, description.diagnostics) from error
     except FencelineError as error:
         raise FencelineError("\n  ".join((error.message, *unread_messages(sources))), error.detail) from error
     copies = {f"{CONFIG_FOLDER}/{harmless_name(file.name)}": file.source.text for file in files if file.kind != NO_TEXT}
@@ -114,31 +121,6 @@ def allow_for_boot(project: Project, boot_s: float) -> None:
     topology = project.topology.model_copy(update={"boot_time": boot_s})
     cable = service_cable(project.config, topology)
     project.files[FEATURE] = feature_text(topology, project.budget, project.diagnostics, cable), 0o644
-
-
-def _adopt(
-    files: list[InputFile],
-    name: str | None,
-    explicit_budget: str | None,
-    forced_stubs: frozenset[str],
-    tools: Tools | None,
-    state: ClusterState | None,
-    machine_names: Collection[str],
-) -> Project:
-    """Do the same as ``make_project`` for ``files`` without secrets, but leave out their copies in ``config/``."""
-    try:
-        config = read_source_config(files, tools)
-    except MembershipOnlyError as error:
-        raise _with_diagnostics(error, run_rules(error.config, DEFAULT_BUDGET_S, {BUDGET_RULE})) from error
-    config.machine_names = machine_names
-    config.has_explicit_budget = explicit_budget is not None
-    # The rules judge the real cluster, whose applications may be slower than those of the test cluster.
-    budget_s = failover_budget(config, explicit_budget).total
-    diagnostics = run_rules(config, budget_s) if state is None else running_diagnostics(config, state, budget_s)
-    try:
-        return _build_project(config, name, explicit_budget, diagnostics, forced_stubs, tools, state)
-    except FencelineError as error:
-        raise _with_diagnostics(error, diagnostics) from error
 
 
 def _with_diagnostics(error: FencelineError, diagnostics: list[Diagnostic]) -> FencelineError:
@@ -156,15 +138,9 @@ def _with_diagnostics(error: FencelineError, diagnostics: list[Diagnostic]) -> F
 
 
 def _build_project(
-    config: SourceConfig,
-    name: str | None,
-    explicit_budget: str | None,
-    diagnostics: list[Diagnostic],
-    forced_stubs: frozenset[str],
-    tools: Tools | None,
-    state: ClusterState | None,
+    description: Description, name: str | None, forced_stubs: frozenset[str], tools: Tools | None
 ) -> Project:
-    dispositions = Dispositions()
+    config, diagnostics, dispositions = description.config, description.diagnostics, Dispositions()
     for file_name, reason in config.skipped_files:
         dispositions.record(file_name, "left out", reason)
     for note in config.unread:
@@ -172,12 +148,16 @@ def _build_project(
     for location, statement in config.unread_statements.items():
         if not _ABOUT_ADMINISTRATORS.match(statement):
             dispositions.record_alteration(location, "the statement could not be read. Give a CIB", "always")
-    arguments = config, name or _cluster_name(config), explicit_budget, dispositions, forced_stubs
-    if config.cib is not None or config.cluster_conf is not None:
-        adoption = adopt_pacemaker(*arguments, diagnostics, state)
-    else:
-        adopt = adopt_keepalived if config.keepalived else adopt_patroni if config.patroni else adopt_heartbeat
-        adoption = adopt(*arguments)
+    name = name or _cluster_name(config)
+    match cluster := description.cluster:
+        case HeartbeatCluster():
+            adoption = adopt_heartbeat(cluster, name, dispositions, forced_stubs)
+        case CibCluster():
+            adoption = adopt_pacemaker(cluster, name, dispositions, forced_stubs)
+        case KeepalivedCluster():
+            adoption = adopt_keepalived(cluster, name, dispositions, forced_stubs)
+        case PatroniCluster():
+            adoption = adopt_patroni(cluster, name, dispositions)
     adoption.installation.supply_used_files()
     for file in config.files:
         if not adoption.files or file.kind not in (*CIB_KINDS, "corosync.conf"):  # these run in another form
@@ -188,11 +168,10 @@ def _build_project(
         raw["alterations"] = [alteration.model_dump(mode="json") for alteration in dispositions.alterations]
     diagnostics = [replace(entry, message=one_line(entry.message)) for entry in (*diagnostics, *adoption.limitations)]
     project = Project(
-        config, validate_topology(raw, origin), adoption.budget, diagnostics, dispositions, adoption.questions
+        description, validate_topology(raw, origin), adoption.budget, diagnostics, dispositions, adoption.questions
     )
     project.files = adoption.installation.project_files() | adoption.files
     project.real_addresses = {vip: real for real, vip in adoption.addresses.items()}
-    project.machines = adoption.machines
     project.tool_messages = list(config.tool_warnings)
     if tools is not None:
         _check_generated_files(project, tools)

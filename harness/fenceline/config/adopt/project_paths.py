@@ -5,14 +5,9 @@ from __future__ import annotations
 import re
 from pathlib import PurePosixPath
 
-from pydantic import TypeAdapter, ValidationError
-
-from fenceline.config.source.input_files import InputFile
+from fenceline.config.source.guest_paths import is_guest_path
 from fenceline.core.project import ADOPTION_FOLDER
-from fenceline.model.strict import ServiceMountpoint
 
-_GUEST_PATH = re.compile(r"(/(?!\.\.?(/|$))[\w.:@+=,%-]{1,255})+/?")
-_MOUNTPOINT = TypeAdapter[str](ServiceMountpoint)
 #: The folders on a member in which an input file may be installed.
 _ALLOWED_FOLDERS = (
     "/etc/",
@@ -27,28 +22,12 @@ _ALLOWED_FOLDERS = (
 )
 #: Fenceline's own files on a member.
 _RESERVED = re.compile(r"/etc/(fenceline/|ssh/|hosts$|hostname$|fstab$|passwd$|group$|shadow$)|/root/\.ssh/")
-#: Leaves room for a file name within the limit of a topology's guest paths.
-_MAX_PATH_LENGTH = 768
 #: What pytest runs or reads as its settings, with its defaults or with Fenceline's plugin; and git's own files.
 _ACTIVE_NAME = re.compile(
     r"conftest\.py|test_.*\.py|.*_test\.py|__init__\.py|test.*\.txt|.*\.feature|"
     r"\.?pytest\.(ini|toml)|tox\.ini|setup\.cfg|pyproject\.toml|\.git.*",
     re.IGNORECASE,
 )
-
-
-def is_guest_path(path: str) -> bool:
-    """Return whether ``path`` is absolute, has no ``..``, and needs no quoting in a shell or a unit file."""
-    is_short = len(path.encode()) <= _MAX_PATH_LENGTH and all(len(name.encode()) < 256 for name in path.split("/"))
-    return bool(_GUEST_PATH.fullmatch(path)) and is_short
-
-
-def is_mountpoint(path: str) -> bool:
-    """Return whether a topology accepts ``path`` as the mountpoint of a service's file system. It may need quoting."""
-    try:
-        return len(_MOUNTPOINT.validate_python(path).encode()) <= _MAX_PATH_LENGTH
-    except ValidationError:
-        return False
 
 
 def is_executed_on_host(path: str) -> bool:
@@ -61,12 +40,6 @@ def why_not_installable(path: str) -> str:
     if not path.startswith(_ALLOWED_FOLDERS) or not is_guest_path(path) or path.endswith("/") or _RESERVED.match(path):
         return "a service's file may not be installed there"
     return "pytest or git would act on a file of this name on the host" if is_executed_on_host(path) else ""
-
-
-def installed_path(file: InputFile) -> str | None:
-    """Return the path of ``file`` on a node: from a comment at its top, or from its folders in the input."""
-    match = re.search(r"(?:^|/)((?:etc|usr|opt)/.+)", file.name)
-    return file.path_on_node or (f"/{match[1]}" if match else None)
 
 
 def harmless_name(path: str) -> str:

@@ -9,17 +9,12 @@ from fenceline.config.adopt.dispositions import Dispositions
 from fenceline.config.adopt.installation import Installation
 from fenceline.config.adopt.supplied import Edit, Supplied
 from fenceline.config.convert.members import Members
-from fenceline.config.formats.cib.fencing import is_sbd
+from fenceline.config.describe.fencing import DISK_NAME, disks_in, sbd_luns
 from fenceline.config.source.input_files import SBD_DUMP, SBD_SETTINGS, InputFile
 from fenceline.config.source.line_files import LineFile, read_sysconfig
 from fenceline.config.source.source_config import SourceConfig
 
-#: The parameters in which fence_sbd and external/sbd name the disks.
-DISK_PARAMETERS = ("devices", "sbd_device")
 _SETTINGS = "/etc/default/sbd"
-_MAX_DISKS = 3
-#: Only some of these separators are valid. The others stay in the text, so that SBD refuses them.
-_DISK_NAME = re.compile(r"""[^;,\s"']+""")
 _WATCHDOG = Edit(r"/dev/watchdog\d+\b", "/dev/watchdog", "that is the machine's watchdog")
 
 
@@ -32,25 +27,21 @@ class SbdDisks:
 
     def __init__(self, config: SourceConfig, dispositions: Dispositions) -> None:
         self._dispositions = dispositions
-        devices = filter(is_sbd, config.require_cib.devices)
-        in_cib = " ".join(device.value(name) for device in devices for name in DISK_PARAMETERS)
-        names = _disks_in(config.sbd_settings) or [disk for disk, _ in config.sbd_dump] or _DISK_NAME.findall(in_cib)
-        distinct = list(dict.fromkeys(names or ["/dev/fenceline/sbd"]))[:_MAX_DISKS]
-        self.luns = {name: f"sbd-{number}" for number, name in enumerate(distinct, 1)}
+        self.luns = sbd_luns(config)
 
     def with_luns(self, text: str, location: str) -> str:
         """Return the list of disks ``text`` with the paths of their LUNs.
 
         A name that is unknown may be another name of a disk, or a mistake. It gets a LUN that the list lacks.
         """
-        names = _DISK_NAME.findall(text)
+        names = DISK_NAME.findall(text)
         spare = [lun for name, lun in self.luns.items() if name not in names]
         unknown = [name for name in dict.fromkeys(names) if name not in self.luns]
         luns = self.luns | dict(zip(unknown, spare, strict=False))
         if unknown and spare:
             change = "an SBD disk has another name here than elsewhere, and is taken for the same disk. Use one name"
             self._dispositions.record_alteration(location, change, "fencing")
-        return _DISK_NAME.sub(lambda name: f"/dev/fenceline/{luns[name[0]]}" if name[0] in luns else name[0], text)
+        return DISK_NAME.sub(lambda name: f"/dev/fenceline/{luns[name[0]]}" if name[0] in luns else name[0], text)
 
 
 def install_sbd(
@@ -66,14 +57,6 @@ def install_sbd(
         if file.kind == SBD_DUMP:
             dispositions.record(file.name, "translated", "the LUNs get headers with this watchdog timeout and msgwait")
     _record_differing_headers(config, dispositions)
-
-
-def _disks_in(settings: LineFile | None) -> list[str]:
-    """Return the disks in the last SBD_DEVICE of a file, or in all those of a pcs command."""
-    lines = settings.all("sbd_device") if settings else []
-    if settings is not None and re.search(r"(?m)^\s*SBD_DEVICE=", settings.source.text):
-        lines = lines[-1:]
-    return _DISK_NAME.findall(" ".join(value for _, values in lines for value in values))
 
 
 def _edits(file: InputFile, disks: SbdDisks, members: Members) -> Iterator[Edit]:
@@ -96,7 +79,7 @@ def _edits(file: InputFile, disks: SbdDisks, members: Members) -> Iterator[Edit]
 def _written_by_pcs(settings: LineFile, disks: SbdDisks) -> str:
     """Return the file that ``pcs stonith sbd enable`` writes for ``settings``."""
     values = {name: value for _, (name, value) in settings.lines if name.startswith("SBD_")}
-    if names := _disks_in(settings):
+    if names := disks_in(settings):
         values["SBD_DEVICE"] = disks.with_luns(";".join(names), settings.at(settings.lines[0][0]))
     text = "".join(f'{name}="{value}"\n' for name, value in values.items())
     return re.sub(_WATCHDOG.pattern, _WATCHDOG.replacement, text)

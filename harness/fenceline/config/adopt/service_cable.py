@@ -6,6 +6,7 @@ from dataclasses import dataclass
 
 from fenceline.config.adopt.dispositions import Dispositions
 from fenceline.config.adopt.network_layout import Layout
+from fenceline.config.describe.membership import Membership
 from fenceline.config.formats.ha_cf import MEDIA, parse_ha_cf
 from fenceline.config.source.source_config import SourceConfig
 from fenceline.model.topology import Topology
@@ -32,7 +33,7 @@ def service_cable(config: SourceConfig, topology: Topology) -> ServiceCable:
     if config.cluster_conf is not None:  # cman uses the addresses of the members' names
         return ServiceCable(unplaced_links=links)
     if config.cib is not None:
-        layout = Layout(config, Dispositions())
+        layout = Layout(config, Membership(config), Dispositions())
         rings = dict(zip(links, (network for network, _ in layout.rings), strict=False))
         return ServiceCable(
             tuple(link for link, network in rings.items() if network and network.overlaps(layout.service)),

@@ -18,8 +18,6 @@ from fenceline.model import booleans
 
 SERVER_PATH = "/usr/lib/fenceline/standin.py"
 TABLE_PATH = "/etc/fenceline/standins"
-#: The port at which clients probe an address that has no application.
-ADDRESS_PROBE_PORT = 7000
 #: With the resource's id appended: a file that exists while a node's copy is that of a primary, and a command that
 #: prints the node that was promoted last.
 _PRIMARY_MARKER = "/var/lib/fenceline/was-primary-"

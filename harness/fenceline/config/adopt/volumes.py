@@ -12,26 +12,24 @@ from pathlib import PurePosixPath
 from typing import Any
 
 from fenceline.config.adopt.dispositions import Dispositions
-from fenceline.config.adopt.drbd_resources import DrbdResources
+from fenceline.config.adopt.drbd_files import DrbdFiles
 from fenceline.config.adopt.installation import Installation
-from fenceline.config.adopt.project_paths import is_guest_path, is_mountpoint
 from fenceline.config.adopt.software.lvm import VolumeGroup, volume_groups
 from fenceline.config.convert.members import Members
 from fenceline.config.convert.mount_options import ext4_options, is_bind, nfs_options
+from fenceline.config.describe.resources import filesystem_entry, has_locks, is_nfs_mount
 from fenceline.config.formats.cib.view import Primitive
 from fenceline.config.formats.lvm_paths import parse_lvm_path
 from fenceline.config.formats.names import identifier
 from fenceline.config.source.agent_catalog import CLUSTER_FILESYSTEMS
+from fenceline.config.source.guest_paths import is_guest_path, is_mountpoint
 from fenceline.config.source.source_config import SourceConfig
 from fenceline.model.topology import Filesystem, Topology
-from fenceline.model.units import format_duration
 from fenceline.storage.mounting import mount_of
 
 STORAGE_HOST, NFS_HOST = "storage-host", "nfs-server"
 #: The size of a file system that may hold a database.
 _VOLUME_MIB = 256
-#: Matches the device of an NFS mount.
-NFS_DEVICE = re.compile(r"^[\w.-]+:/|^\[?[0-9a-f:]+\]?:/")
 
 #: The names that the kernel gives to the guests' own disks and LUNs. A link there would hide that disk.
 _KERNEL_NAME = re.compile(r"/dev/((sd|vd|ubd)[a-z]|dm-\d+)")
@@ -44,18 +42,14 @@ class Volumes:
         raw: The section, as YAML will have it.
         links: The symbolic links to create in each guest: {path: target}.
         groups: The volume groups that run for real, by name.
-        has_locks: Whether the cluster has a lock manager, or a file system that needs one.
     """
 
     def __init__(
         self, config: SourceConfig, members: Members, dispositions: Dispositions, forced_stubs: frozenset[str]
     ) -> None:
         self._config, self._cib, self.dispositions = config, config.require_cib, dispositions
-        self.has_locks = any(
-            resource.type == "controld" or resource.value("fstype").lower() in CLUSTER_FILESYSTEMS
-            for resource in self._cib.resources
-        )
-        self.drbd = DrbdResources(config, members, dispositions)
+        self._has_locks = has_locks(self._cib)
+        self.drbd = DrbdFiles(config, members, dispositions)
         self.raw: dict[str, Any] = {"drbd": self.drbd.raw} if self.drbd.raw else {}
         self.links: dict[str, str] = {}
         #: {resource id: {parameter: new value}}. "@device PATH@", "@group PATH@" and "@volume PATH@" stand for the
@@ -133,12 +127,8 @@ class Volumes:
         )
         is_mounted_twice = device in self._names and fstype not in CLUSTER_FILESYSTEMS
         mountpoint = mountpoint.rstrip("/")
-        if (
-            not is_mountpoint(mountpoint)
-            or mountpoint in self.mounts
-            or is_mounted_twice
-            or is_bind(fstype, resource.value("options"))
-        ):
+        entry = filesystem_entry(resource)
+        if entry is None or mountpoint in self.mounts or is_mounted_twice:
             if mountpoint not in self.mounts:
                 self._unobserved.add(resource.id)
             self.dispositions.record(
@@ -147,14 +137,7 @@ class Volumes:
                 f"{resource.id}: {mountpoint or 'no directory'}: runs, but is not observed",
             )
             return
-        entry = {
-            "kind": "filesystem",
-            "mountpoint": mountpoint,
-            "options": resource.value("options") or "defaults",
-            "monitor_depth": 0,
-            **monitor_setting(resource),
-        }
-        if NFS_DEVICE.match(device) or fstype.startswith("nfs"):
+        if is_nfs_mount(resource):
             self.mounts[mountpoint] = {**entry, "export": self._export(resource, device, mountpoint)}
             yield self.mounts[mountpoint]
             return
@@ -171,16 +154,12 @@ class Volumes:
         if device.startswith("/dev/drbd"):
             drbd_resource = self._drbd_device(resource, device)
             if drbd_resource is not None:
-                if fstype in ("ext3", "ext4", *CLUSTER_FILESYSTEMS):
-                    drbd_resource["filesystem"] = fstype
-                    if resource.clone is not None and fstype in CLUSTER_FILESYSTEMS:
-                        drbd_resource["dual_primary"] = True
-                else:
+                if not self.drbd.format(drbd_resource, resource):
                     self._use_ext4(resource, device, fstype)
                 self.mounts[mountpoint] = {**entry, "drbd": drbd_resource["name"]}
                 yield self.mounts[mountpoint]
                 return
-        if self.has_locks and fstype in CLUSTER_FILESYSTEMS:
+        if self._has_locks and fstype in CLUSTER_FILESYSTEMS:
             self.mounts[mountpoint] = {**entry, "lun": self._shared_lun(resource, device, mountpoint, fstype)}
             yield self.mounts[mountpoint]
             return
@@ -343,12 +322,6 @@ def file_commands(folder: str, files: dict[str, str]) -> list[str]:
         f"printf %s {shlex.quote(text)} >{folder}/{shlex.quote(name)}"
         for name, text in files.items()
     ]
-
-
-def monitor_setting(resource: Primitive) -> dict[str, str]:
-    """Return the resource's shortest monitor interval, as a key of a topology's group entry."""
-    intervals = [op.interval for op in resource.ops("monitor") if op.interval > 0]
-    return {"monitor": format_duration(min(intervals) if intervals else 0.0)}
 
 
 def _expected_files(config: SourceConfig, mountpoint: str, dispositions: Dispositions) -> Iterator[tuple[str, str]]:

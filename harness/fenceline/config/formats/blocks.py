@@ -71,6 +71,12 @@ class Directive:
         """Return the children of the named child blocks, such as the lines of ``virtual_ipaddress``."""
         return (line for child in self.all(*names) for line in child.body or ())
 
+    def descendants(self) -> Iterator[Directive]:
+        """Yield all directives below this one."""
+        for child in self.body or ():
+            yield child
+            yield from child.descendants()
+
     def flat(self) -> tuple[str, ...]:
         """Return the words of this directive and of all its descendants."""
         return self.words + tuple(word for child in self.body or () for word in child.flat())

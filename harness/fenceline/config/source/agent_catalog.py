@@ -62,9 +62,9 @@ START_TIMES_S: dict[str, float] = {
 DEFAULT_START_TIME_S = 8.0
 #: Agents of virtual machines and containers. Each guest has its own address.
 GUEST_AGENTS = ("VirtualDomain", "Xen", "lxc")
-#: How long the stub for one of these agents takes to start or be promoted; other stubs take 1 s. A stub may be faster
-#: than the real agent (``START_TIMES_S``), so that scenarios do not wait needlessly.
-STUB_START_TIMES_S = {"SAPHana": 20.0, "SAPHanaController": 20.0, "VirtualDomain": 5.0}
+#: How long an unknown application with one of these agents is assumed to take on Fenceline's machines; others take 1 s.
+#: A stub takes that long. It may be faster than a server (``START_TIMES_S``), so that scenarios do not wait needlessly.
+ASSUMED_START_TIMES_S = {"SAPHana": 20.0, "SAPHanaController": 20.0, "VirtualDomain": 5.0}
 #: Agents that provide storage on the local node. Their users must run on the same node, and start after them.
 STORAGE_AGENTS = (
     "Filesystem",

@@ -7,6 +7,7 @@ from collections.abc import Collection
 from dataclasses import dataclass, field
 
 from fenceline.config.adopt.software.recipe import Recipe
+from fenceline.config.describe.applications import VOLUME_GROUP, exclusive_volume_group
 from fenceline.config.formats.cib.values import is_true
 from fenceline.config.formats.cib.view import Cib, Primitive
 from fenceline.config.formats.lvm_paths import parse_lvm_path
@@ -45,9 +46,7 @@ def volume_groups(cib: Cib, forced_stubs: Collection[str]) -> dict[str, VolumeGr
     """Return the volume groups that can be built, by name: those whose volumes the Filesystem resources name."""
     groups: dict[str, VolumeGroup] = {}
     for resource in cib.resources:
-        is_exclusive = resource.type == "LVM" or resource.value("vg_access_mode") in ("system_id", "tagging")
-        name = resource.value("vgname") or resource.value("volgrpname")
-        if resource.agent in ("ocf:heartbeat:LVM", "ocf:heartbeat:LVM-activate") and is_exclusive:
+        if name := exclusive_volume_group(resource):
             group = groups.setdefault(name, VolumeGroup(name, [], {}))
             group.resources.append(resource)
             group.volumes |= {volume: [] for volume in resource.value("lvname").split()}
@@ -88,7 +87,7 @@ def recipe(group: VolumeGroup, all_groups: Collection[VolumeGroup], config: Sour
     # A DRBD device and the disk below it would be duplicates.
     settings = 'devices { filter = ["a|^/dev/sd|", "a|^/dev/drbd|", "r|.*|"] }\n' + _access_settings(all_groups, config)
     return Recipe(
-        start_s=2.5,
+        application=VOLUME_GROUP,
         files={"/etc/lvm/lvmlocal.conf": settings},
         setup=("modprobe dm-mod",),
         before_start="\n".join([*lines, f"vgchange -q -an {name}"]),

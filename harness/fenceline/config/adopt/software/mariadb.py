@@ -6,7 +6,6 @@ import re
 from dataclasses import replace
 
 from fenceline.config.adopt.software.recipe import (
-    ASYNCHRONOUS_RPO,
     LOCAL_DATA,
     SITE_SETTING,
     Recipe,
@@ -15,6 +14,7 @@ from fenceline.config.adopt.software.recipe import (
     set_aside,
 )
 from fenceline.config.adopt.supplied import Edit, Supplied, disabled
+from fenceline.config.describe.applications import ASYNCHRONOUS_RPO
 from fenceline.config.formats.names import identifier
 from fenceline.model.declared_daemons import DAEMONS, fill_markers
 
@@ -54,11 +54,9 @@ def galera(site: Site) -> Recipe:
     files = {path: fill_markers(text, values) for path, text in declared["files"].items()}
     return Recipe(
         {key: declared[key] for key in ("port", "process", "probe", "probe_interval")},
-        start_s=20.0,
         parameters=removed(*_SITE_PARAMETERS) | parameters,
         files=files | {_CONFIG: files[_CONFIG] + _includes(supplied)},
         setup=(f"mkdir -p {values['mountpoint']}", *(fill_markers(line, values) for line in declared["setup"])),
-        guarantees={"single_primary": False},
         supplied=supplied,
         not_tested=_not_tested(site, supplied),
     )
@@ -67,7 +65,7 @@ def galera(site: Site) -> Recipe:
 def mysql(site: Site) -> Recipe:
     """Return the recipe for the agent mysql or for a unit."""
     declared, is_ocf = DAEMONS.find("galera"), site.resource.kind == "ocf"
-    data = site.data_path("datadir", "/var/lib/mysql", "mysql")
+    data = site.data_folder("mysql")
     template, move_template = set_aside("/var/lib/mysql", "mysql")
     # mysqld_safe, the default, restarts a server that has crashed.
     is_supervised = "safe" in site.resource.value("binary", "mysqld_safe")
@@ -80,10 +78,8 @@ def mysql(site: Site) -> Recipe:
         parameters |= dict.fromkeys(("replication_user", "replication_passwd"), _REPLICATION_USER)
     generate = site.generated_data(template, data, "mysql")
     supplied = _supplied(site, disabled(r"wsrep[\w-]*", "this resource is not Galera"))
-    guarantees = {"rpo": ASYNCHRONOUS_RPO if site.is_promotable else "0s"}
     return Recipe(
         {key: declared[key] for key in ("port", "process", "probe", "probe_interval")},
-        start_s=8.0,
         parameters=parameters if is_ocf else {},
         files=_settings(site, data, supplied) | ({} if is_ocf else site.unit("/usr/sbin/mariadbd", "mysql")),
         setup=(
@@ -94,7 +90,6 @@ def mysql(site: Site) -> Recipe:
             *([] if site.mountpoint_of(data) else [generate]),
         ),
         before_start=generate,
-        guarantees=guarantees if site.is_promotable or site.mountpoint_of(data) else None,
         supplied=supplied,
         not_tested=_not_tested(site, supplied),
         assumption=("How much may a failover lose?", f"an RPO of {ASYNCHRONOUS_RPO}") if site.is_promotable else None,

@@ -1,18 +1,14 @@
-"""Recipes for the kernel's NFS server and its exports, and the client that mounts one of them."""
+"""Recipes for the kernel's NFS server and its exports."""
 
 from __future__ import annotations
 
 import ipaddress
 import zlib
-from collections.abc import Sequence
-from pathlib import PurePosixPath
 
 from fenceline.config.adopt.software.recipe import Recipe, Site, removed
 from fenceline.config.adopt.supplied import Supplied
-from fenceline.config.formats.cib.values import is_true
 from fenceline.config.formats.cib.view import Primitive
 from fenceline.config.lint.diagnostic import SHOWN_BY_HANG, SHOWN_BY_MOVE, SHOWN_BY_REJOIN, Diagnostic
-from fenceline.config.source.failover_budget import nfs_grace_s
 from fenceline.model.installation import cib_changes as changes
 
 _UNIT = "systemd:nfs-server"
@@ -25,10 +21,9 @@ def server(site: Site) -> Recipe:
         Supplied(file.source, "/etc/nfs.conf", edits, file.node) for file in site.files(r"(^|/)nfs\.conf$")
     )
     if site.resource.kind != "ocf":
-        return Recipe(start_s=3.0, agent=_UNIT, supplied=supplied)
+        return Recipe(agent=_UNIT, supplied=supplied)
     state = site.path("nfs_shared_infodir", "")
     return Recipe(
-        start_s=5.0,
         parameters=removed("nfs_init_script", "nfs_ip", "rpcpipefs_dir") | {"nfs_no_notify": "1"},
         before_start=site.if_mounted(state, f"mkdir -p {state}") if state else "",
         supplied=supplied,
@@ -41,37 +36,15 @@ def export(site: Site) -> Recipe | None:
     directory = site.path("directory", "")
     if not directory:
         return None
-    waits = is_true(site.resource.parameters, "wait_for_leasetime_on_stop", False)
     has_fsid = site.resource.value("fsid") or "fsid=" in site.resource.value("options")
     fsid = {} if has_fsid else {"fsid": str(1 + zlib.crc32(directory.encode()) % 2**30)}
     too_old = f"{site.resource.id} without an fsid: the guest's exportfs agent is too old for that, so one was added"
     return Recipe(
         not_tested=(too_old,) if fsid else (),
-        stop_s=nfs_grace_s(site.config) + 2 if waits else 0.0,
         parameters={"clientspec": _test_clients(site)} | fsid,
         # Clients write as nobody unless the export has no_root_squash.
         before_start=site.if_mounted(directory, f"mkdir -p {directory} && chmod a+rwx {directory}"),
     )
-
-
-def mounted_path(exports: Sequence[Primitive], all_exports: Sequence[Primitive]) -> str | None:
-    """Return the NFSv4 path of one of ``exports`` that clients may write to, or None if there is none.
-
-    An export with fsid=0 is the root of all paths (exports(5)).
-    """
-    root = next((other.value("directory") for other in all_exports if _is_root(other)), "/")
-    directories = [
-        PurePosixPath(resource.value("directory"))
-        for resource in sorted(exports, key=_is_root)
-        if "rw" in resource.value("options").split(",")
-    ]
-    paths = (f"/{directory.relative_to(root)}" for directory in directories if directory.is_relative_to(root))
-    return next((path.removesuffix(".") for path in paths), None)
-
-
-def _is_root(resource: Primitive) -> bool:
-    options = set(resource.value("options").split(","))
-    return resource.value("fsid") in ("0", "root") or not options.isdisjoint({"fsid=0", "fsid=root"})
 
 
 def _test_clients(site: Site) -> str:

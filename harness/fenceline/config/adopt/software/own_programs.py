@@ -37,7 +37,6 @@ def own_program(site: Site) -> Recipe | None:
         return None
     is_script = path.startswith("/etc/init.d/")
     return Recipe(
-        start_s=3.0,
         agent=f"lsb:{resource.type}" if is_script else "",
         supplied=tuple(Supplied(file.source, path, node=file.node) for file in own),
         reads=(f"{path}.d/",),

@@ -6,7 +6,6 @@ import re
 from typing import Any
 
 from fenceline.config.adopt.software.recipe import (
-    ASYNCHRONOUS_RPO,
     LOCAL_DATA,
     SITE_SETTING,
     Recipe,
@@ -15,14 +14,13 @@ from fenceline.config.adopt.software.recipe import (
     set_aside,
 )
 from fenceline.config.adopt.supplied import Supplied, disabled
+from fenceline.config.describe.applications import ASYNCHRONOUS_RPO, POSTGRESQL_FILES
 from fenceline.config.formats.names import identifier
 from fenceline.config.lint.diagnostic import SHOWN_BY_REJOIN, Diagnostic
 from fenceline.config.source.placement import units_on_replicas
 from fenceline.core.errors import FencelineError
 from fenceline.model.declared_daemons import DAEMONS, fill_markers
 
-#: PG-REX ships a variant of the agent pgsql. Debian's takes its place.
-PG_REX_AGENT = "ocf:linuxhajp:pgsql"
 _BIN = "/usr/lib/postgresql/15/bin"
 #: The settings of postgresql.conf that cannot apply to the test cluster.
 SITE_SETTINGS = (
@@ -67,18 +65,14 @@ def paf(site: Site) -> Recipe | None:
     values = {"mountpoint": f"{LOCAL_DATA}/pgsql", "address": site.primary_address, "port": str(port)}
     files = {path: fill_markers(text, values) for path, text in declared["files"].items()}
     supplied = _supplied(site)
-    is_synchronous = any(
-        re.search(r"(?m)^\s*synchronous_standby_names\s*=\s*'[^']", each.source.text) for each in supplied
-    )
+    is_synchronous = "write_quorum" in (site.application.guarantees or ())
     replication = "synchronous" if is_synchronous else f"asynchronous, with an RPO of {ASYNCHRONOUS_RPO}"
     return Recipe(
         _entry(port),
-        start_s=14.0,
         parameters=removed("datadir", "start_opts", "recovery_template", "system_user")
         | {name: fill_markers(text, values) for name, text in declared["parameters"].items()},
         files=files | _includes(supplied),
         setup=tuple(fill_markers(line, values) for line in declared["setup"]),
-        guarantees={"write_quorum": 2} if is_synchronous else {"rpo": ASYNCHRONOUS_RPO},
         supplied=supplied,
         not_tested=_not_tested(site, supplied),
         alterations=(("a node that returns copies the primary's data, which PAF leaves to you", "rejoin"),),
@@ -104,7 +98,7 @@ def pgsql(site: Site) -> Recipe | None:
     if mode != "none":
         _check_master_ip(site)
     is_ocf = resource.kind == "ocf"
-    data = site.data_path("pgdata", "/var/lib/pgsql/data", "postgresql")
+    data = site.data_folder("postgresql")
     template, move_template = set_aside("/var/lib/postgresql/15/main", "postgresql")
     supplied = _supplied(site)
     # A fast shutdown, as in every distribution's unit. After SIGTERM, PostgreSQL would wait for its clients to leave.
@@ -120,11 +114,9 @@ def pgsql(site: Site) -> Recipe | None:
     # The other options need the real site's certificates and passwords.
     options = re.findall(r"\b(?:keepalives\w*|connect_timeout)=\d+", resource.value("primary_conninfo_opt"))
     replication = {} if mode == "none" else {"master_ip": primary, "primary_conninfo_opt": " ".join(options)}
-    guarantees = {"rpo": ASYNCHRONOUS_RPO if mode == "async" else "0s"}
     generate = site.generated_data(template, data, "postgres")
     return Recipe(
         _entry(port),
-        start_s=5.0 if mode == "none" else 10.0,
         agent="ocf:heartbeat:pgsql" if is_ocf else "",
         parameters=parameters | replication if is_ocf else {},
         files=files,
@@ -139,7 +131,6 @@ def pgsql(site: Site) -> Recipe | None:
         ),
         before_start=generate,
         repair="" if mode == "none" else _rebuild_script(data, primary, port),
-        guarantees=guarantees if mode != "none" or site.mountpoint_of(data) else None,
         supplied=supplied,
         not_tested=_not_tested(site, supplied),
         assumption=("How much may a failover lose?", f"an RPO of {ASYNCHRONOUS_RPO}") if mode == "async" else None,
@@ -166,7 +157,7 @@ def _entry(port: int) -> dict[str, Any]:
 
 def _supplied(site: Site) -> tuple[Supplied, ...]:
     edits = *_EDITS, site.listening_edit("listen_addresses")
-    files = site.files(r"postgres(ql)?(?!.*(pg_\w+|recovery|start|environment)\.conf).*\.conf$")
+    files = site.files(POSTGRESQL_FILES)
     # The main file comes first, because it includes the others at its end.
     files.sort(key=lambda file: file.basename != "postgresql.conf")
     return tuple(
@@ -189,7 +180,7 @@ def _port(site: Site) -> int:
         for file in _supplied(site)
         for port in re.findall(r"(?m)^\s*port\s*=\s*([1-9]\d{1,3})\b", file.source.text)
     ]
-    return site.port("pgport", 5432) if site.resource.kind == "ocf" else int([5432, *ports][-1])
+    return site.application.port if site.resource.kind == "ocf" else int([5432, *ports][-1])
 
 
 def _not_tested(site: Site, supplied: tuple[Supplied, ...]) -> tuple[str, ...]:

@@ -5,14 +5,14 @@ from __future__ import annotations
 import re
 from collections.abc import Mapping, Sized
 from dataclasses import dataclass, field
-from pathlib import PurePosixPath
 from typing import Any
 
 from fenceline.config.adopt.network_layout import Layout
-from fenceline.config.adopt.project_paths import installed_path, is_guest_path
 from fenceline.config.adopt.supplied import Edit, Supplied, disabled
+from fenceline.config.describe.applications import DATA_FOLDERS, Application, data_folder, mountpoint_of
 from fenceline.config.formats.cib.view import Primitive
 from fenceline.config.lint.diagnostic import Diagnostic
+from fenceline.config.source.guest_paths import files_matching, is_guest_path
 from fenceline.config.source.input_files import InputFile
 from fenceline.config.source.source_config import SourceConfig
 from fenceline.model.alteration import Circumstance
@@ -21,8 +21,8 @@ from fenceline.model.alteration import Circumstance
 LOCAL_DATA = "/var/lib/fenceline"
 #: Why a setting of a supplied file is disabled.
 SITE_SETTING = "it describes the real site's paths, accounts or hardware"
-#: The input does not say how much an asynchronous replica may lag.
-ASYNCHRONOUS_RPO = "5s"
+#: Stands for an application that Fenceline does not know.
+OWN_PROGRAM = Application("", 3.0)
 
 
 @dataclass(frozen=True, slots=True)
@@ -32,15 +32,13 @@ class Recipe:
     Attributes:
         entry: The keys of its entry in a service's ``group``, such as port, process, probe and packages. Empty if
             nothing observes it.
-        start_s: How long it takes to start or be promoted in the test cluster.
-        stop_s: How long it takes to stop, if that is long.
+        application: What it runs, as the description has it.
         agent: The agent that replaces the configured one, if any.
         parameters: New values of the agent's parameters. An empty value removes the parameter.
         files: The text of the files that each member needs, by path. Those that start with ``#!`` are executable.
         setup: Shell commands that each member runs at boot.
         before_start: A shell script that runs before each start, and generates the data if there is none.
         repair: A shell script with an administrator's manual steps after a failover. It prints what it did.
-        guarantees: The service's ``guarantees``, if clients read and write it.
         supplied: The input's files that it runs.
         reads: The start of the paths of further input files that it reads as they are.
         not_tested: What is replaced or cannot be observed. Every verdict names it.
@@ -50,15 +48,13 @@ class Recipe:
     """
 
     entry: Mapping[str, Any] = field(default_factory=dict)
-    start_s: float = 1.0
-    stop_s: float = 0.0
+    application: Application = OWN_PROGRAM
     agent: str = ""
     parameters: Mapping[str, str] = field(default_factory=dict)
     files: Mapping[str, str] = field(default_factory=dict)
     setup: tuple[str, ...] = ()
     before_start: str = ""
     repair: str = ""
-    guarantees: Mapping[str, Any] | None = None
     supplied: tuple[Supplied, ...] = ()
     reads: tuple[str, ...] = ()
     not_tested: tuple[str, ...] = ()
@@ -78,6 +74,7 @@ class Site:
     """
 
     resource: Primitive
+    application: Application
     config: SourceConfig
     layout: Layout
     vips: tuple[str, ...]
@@ -91,11 +88,7 @@ class Site:
 
     def files(self, pattern: str) -> list[InputFile]:
         """Return the input's files whose path matches ``pattern``, other than scripts and units."""
-        return [
-            file
-            for file in self.config.service_files
-            if re.search(pattern, installed_path(file) or file.name) and not file.source.text.startswith("#!")
-        ]
+        return files_matching(self.config.service_files, pattern)
 
     def default_settings(self, files: Sized) -> tuple[str, ...]:
         """Return the entry for ``Recipe.not_tested`` if the application runs none of the input's ``files``."""
@@ -116,45 +109,17 @@ class Site:
         value = self.resource.value(parameter).rstrip("/")
         return value if is_guest_path(value) else default
 
-    def port(self, parameter: str, default: int) -> int:
-        """Return a parameter that is a port, or ``default``."""
-        value = self.resource.value(parameter)
-        return int(value) if value.isdecimal() and len(value) < 6 and 0 < int(value) < 2**16 else default
-
     def mountpoint_of(self, path: str) -> str:
         """Return the directory of the Filesystem resource that holds ``path``, or "" if it is on a member's disk."""
-        directories = (
-            resource.value("directory").rstrip("/")
-            for resource in self.config.require_cib.resources
-            if resource.type == "Filesystem" and is_guest_path(resource.value("directory"))
-        )
-        return max(filter(PurePosixPath(path).is_relative_to, directories), key=len, default="")
+        return mountpoint_of(self.config.require_cib, path)
 
     def data_folder(self, name: str) -> str:
-        """Return a data folder for a unit, whose own is unknown: on the file system that it starts after, if any."""
-        cib, unit = self.config.require_cib, self.resource.top_level_id
-        needed = [
-            first
-            for constraint in cib.constraints("rsc_order", "rsc_colocation")
-            for then, first in cib.dependencies(constraint)
-            if then == unit
-        ]
-        directories = (
-            resource.value("directory").rstrip("/")
-            for other in (unit, *needed)
-            for resource in cib.primitives_in.get(other, ())
-            if resource.type == "Filesystem" and is_guest_path(resource.value("directory"))
-        )
-        return f"{next(directories, LOCAL_DATA)}/{name}-data"
-
-    def data_path(self, parameter: str, default: str, name: str) -> str:
-        """Return the data folder of a database: its agent's ``parameter``, or else one that fails over with it.
-
-        Where the agent has its ``default``, a link or a setting that is not in the input usually leads to the disk.
-        """
-        folder = self.data_folder(name)
-        has_default = self.is_promotable or self.mountpoint_of(default) or not self.mountpoint_of(folder)
-        return self.path(parameter, default if has_default else folder) if self.resource.kind == "ocf" else folder
+        """Return the database's data folder. Where the files do not name it, it is one that ends in ``name``-data."""
+        cib = self.config.require_cib
+        folder = data_folder(cib, self.resource, self.application.name)
+        parameter, default = DATA_FOLDERS.get(self.application.name, ("", None))
+        is_named = self.resource.kind == "ocf" and folder == self.path(parameter, default or "/")
+        return folder if is_named else f"{folder or LOCAL_DATA}/{name}-data"
 
     def if_mounted(self, path: str, script: str) -> str:
         """Return ``script``, skipped unless the disk that holds ``path`` is mounted.

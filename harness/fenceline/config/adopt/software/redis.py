@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from fenceline.config.adopt.software.recipe import ASYNCHRONOUS_RPO, SITE_SETTING, Recipe, Site, removed
+from fenceline.config.adopt.software.recipe import SITE_SETTING, Recipe, Site, removed
 from fenceline.config.adopt.supplied import Supplied, disabled
 from fenceline.model.declared_daemons import DAEMONS
 
@@ -18,7 +18,7 @@ _SERVER_SCRIPT = '#!/bin/sh\nshift\nexec /usr/bin/redis-server "/etc/redis/$(cat
 
 def redis(site: Site) -> Recipe:
     """Return the recipe for Redis, which writes each change to its disk unless the input has its settings."""
-    declared, port, is_ocf = DAEMONS.find("redis-sentinel"), site.port("port", 6379), site.resource.kind == "ocf"
+    declared, port, is_ocf = DAEMONS.find("redis-sentinel"), site.application.port, site.resource.kind == "ocf"
     data = site.data_folder("redis")
     parameters = removed("client_bin", "user", "rundir", "tunnel_host", "tunnel_port_map")
     edits = disabled(_SITE_SETTINGS, SITE_SETTING), site.listening_edit("bind")
@@ -29,10 +29,8 @@ def redis(site: Site) -> Recipe:
     )
     # Otherwise an instance accepts writes between its start and the agent's first command.
     config += f"replicaof no-such-master {port}\n" if site.is_promotable else ""
-    guarantees = {"rpo": ASYNCHRONOUS_RPO if site.is_promotable else "0s"}
     return Recipe(
         {"port": port} | {key: declared[key] for key in ("process", "packages", "probe", "probe_interval")},
-        start_s=5.0,
         parameters=parameters | {"bin": _SERVER, "config": _CONFIG} if is_ocf else {},
         files={_SERVER: _SERVER_SCRIPT, _CONFIG: config}
         | ({} if is_ocf else site.unit(f"{_SERVER} {_CONFIG} --supervised systemd", "redis")),
@@ -41,7 +39,6 @@ def redis(site: Site) -> Recipe:
             f'echo include {_CONFIG} >"/etc/redis/$(cat /etc/hostname).conf"',
         ),
         before_start=site.if_mounted(data, f"install -d -o redis -g redis {data}"),
-        guarantees=guarantees if site.is_promotable or site.mountpoint_of(data) else None,
         supplied=supplied,
         not_tested=site.default_settings(supplied),
         assumption=None if supplied else ("Does Redis keep its data on disk?", "yes, with appendfsync always"),

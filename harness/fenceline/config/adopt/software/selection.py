@@ -5,92 +5,31 @@ from __future__ import annotations
 import re
 from collections import Counter
 from collections.abc import Callable, Collection, Iterable, Mapping
+from dataclasses import replace
 
 from fenceline.config.adopt.software import iscsi, mariadb, nfs, packaged, postgresql, redis, web
 from fenceline.config.adopt.software.own_programs import own_program
 from fenceline.config.adopt.software.recipe import Recipe, Site
-from fenceline.config.formats.cib.view import Primitive
-from fenceline.config.source.agent_catalog import ADDRESS_AGENTS, CLOUD_ADDRESS_AGENTS, KNOWN_PORTS, NFS_SERVERS
+from fenceline.config.describe.applications import may_listen, usual_port
 from fenceline.config.source.source_config import SourceConfig
 
-#: (pattern for the name of an OCF agent, pattern for the name of a unit or an init script, the recipe's builder)
-_RECIPES: tuple[tuple[str, str, Callable[[Site], Recipe | None]], ...] = (
-    ("apache", "apache2?|httpd", web.apache),
-    ("nginx", "nginx", web.nginx),
-    ("haproxy", "haproxy", web.haproxy),
-    ("pgsql", r"postgresql(@.*|-?[\d.]+)?", postgresql.pgsql),
-    ("pgsqlms", "", postgresql.paf),
-    ("mysql", "mysqld?|mariadb", mariadb.mysql),
-    ("galera", "", mariadb.galera),
-    ("redis", "redis(-server)?", redis.redis),
-    ("nfsserver", "|".join(NFS_SERVERS), nfs.server),
-    ("exportfs", "", nfs.export),
-    ("iSCSITarget|iSCSILogicalUnit", "", iscsi.target),
-    ("portblock", "", iscsi.portblock),
-    ("", packaged.UNIT_NAMES, packaged.server),
-)
-#: Agents that run unchanged and start no application.
-_UNCHANGED_AGENTS = (
-    "ocf:heartbeat:Filesystem",
-    "ocf:linbit:drbd",
-    "ocf:linbit:drbd-attr",
-    "ocf:pacemaker:attribute",
-    "ocf:pacemaker:Dummy",
-    "ocf:heartbeat:Dummy",
-)
-#: Agents that are replaced by a stub that starts and stops, but does not listen.
-_PORTLESS_AGENTS = (
-    "LVM",
-    "LVM-activate",
-    "iscsi",
-    "exportfs",
-    "nfsnotify",
-    "MailTo",
-    "portblock",
-    "SAPHanaTopology",
-    "mdraid",
-    "ZFS",
-    "controld",
-    "lvmlockd",
-    "IPv6addr",
-    "Route",
-    "ocf_heartbeat_symlink",
-    "symlink",
-    "booth-site",
-    "booth",
-    "boothd",
-    "libvirtd",
-    "clvm",
-    "drbd",
-    "o2cb",
-    "rpcbind",
-    "nfs-idmapd",
-    "chronyd",
-    "iSCSITarget",
-    "iSCSILogicalUnit",
-    *CLOUD_ADDRESS_AGENTS,
-    *ADDRESS_AGENTS,
-    *("azure-lb", "gcp-ilb", "azure-events", "azure-events-az", "aws-vpc-route53", "gcp-pd-move"),
-    *("clvmd", "cmirrord", "Raid1", "crypt", "sfex", "sg_persist", "mpathpersist", "storage-mon", "Delay"),
-    *("IPsrcaddr", "SendArp", "ethmonitor", "iface-vlan", "iface-bridge", "ClusterMon", "SysInfo"),
-    *("HealthCPU", "HealthIOWait", "HealthSMART", "NodeUtilization", "SAPStartSrv", "SAPHanaFilesystem"),
-)
+#: The builder of the recipe for each application, by its name.
+_RECIPES: dict[str, Callable[[Site], Recipe | None]] = {
+    "apache": web.apache,
+    "nginx": web.nginx,
+    "haproxy": web.haproxy,
+    "pgsql": postgresql.pgsql,
+    "paf": postgresql.paf,
+    "mysql": mariadb.mysql,
+    "galera": mariadb.galera,
+    "redis": redis.redis,
+    "nfs-server": nfs.server,
+    "exportfs": nfs.export,
+    "iscsi-target": iscsi.target,
+    "portblock": iscsi.portblock,
+    **dict.fromkeys(packaged.SERVERS, packaged.server),
+}
 _FIRST_PORT = 7001
-
-
-def runs_unchanged(resource: Primitive) -> bool:
-    """Return whether the agent runs unchanged, and starts no application."""
-    return resource.agent in _UNCHANGED_AGENTS
-
-
-def may_listen(resource: Primitive) -> bool:
-    """Return whether ``resource`` may be an application."""
-    return not runs_unchanged(resource) and resource.type not in _PORTLESS_AGENTS
-
-
-def is_known_unit(name: str) -> bool:
-    """Return whether there is a recipe for the unit or init script ``name``."""
-    return bool(name) and any(re.fullmatch(unit, name) for _, unit, _ in _RECIPES)
 
 
 def real_software(sites: Iterable[Site], forced_stubs: Collection[str]) -> dict[str, Recipe]:
@@ -113,21 +52,9 @@ def real_software(sites: Iterable[Site], forced_stubs: Collection[str]) -> dict[
 
 
 def _recipe(site: Site) -> Recipe | None:
-    resource = site.resource
-    is_ocf, name = resource.kind == "ocf", resource.type.removesuffix(".service")
-    if is_ocf and resource.provider != "heartbeat" and name != "haproxy" and resource.agent != postgresql.PG_REX_AGENT:
-        return own_program(site)
-    builders = (build for agent, unit, build in _RECIPES if name and re.fullmatch(agent if is_ocf else unit, name))
-    return next((build(site) for build in builders), None) or own_program(site)
-
-
-def _known_port(type_: str) -> int:
-    """Return the well-known port for a name such as ``mysqld``, ``postgresql@14-main`` or ``tomcat9``, or 0."""
-    base_name = type_.lower().partition("@")[0].removesuffix("-server")
-    unversioned = re.sub(r"-?[\d.]+$", "", base_name)
-    return next(
-        (KNOWN_PORTS[name] for name in (base_name, base_name.removesuffix("d"), unversioned) if name in KNOWN_PORTS), 0
-    )
+    build = _RECIPES.get(site.application.name)
+    recipe = build(site) if build else None
+    return replace(recipe, application=site.application) if recipe else own_program(site)
 
 
 def assign_ports(config: SourceConfig, real: Mapping[str, Recipe]) -> dict[str, int]:
@@ -149,7 +76,7 @@ def assign_ports(config: SourceConfig, real: Mapping[str, Recipe]) -> dict[str, 
             if not may_listen(resource):
                 ports[resource.id] = 0
                 continue
-            port = _known_port(resource.type)
+            port = usual_port(resource.type)
             instance = resource.value("InstanceNumber")
             if not port and resource.type.startswith("SAP") and re.fullmatch(r"\d{2}", instance):
                 port = int(f"3{instance}15")  # SAP HANA's SQL port

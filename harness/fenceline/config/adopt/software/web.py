@@ -5,13 +5,15 @@ from __future__ import annotations
 import re
 from collections.abc import Sequence
 
-from fenceline.config.adopt.project_paths import installed_path, is_guest_path, why_not_installable
+from fenceline.config.adopt.project_paths import why_not_installable
 from fenceline.config.adopt.software import back_ends
 from fenceline.config.adopt.software.back_ends import BackEnds
 from fenceline.config.adopt.software.recipe import Recipe, Site, removed
 from fenceline.config.adopt.supplied import Edit, Supplied, disabled
+from fenceline.config.describe.applications import nginx_files
 from fenceline.config.formats.names import identifier
 from fenceline.config.lint.haproxy.proxies import Section, binds, forwards, loopback_binds, sections
+from fenceline.config.source.guest_paths import installed_path, is_guest_path
 from fenceline.config.source.input_files import InputFile
 from fenceline.model.alteration import Circumstance
 from fenceline.model.probes import UNCONFIRMED
@@ -79,7 +81,6 @@ def apache(site: Site) -> Recipe:
     pages = _pages(site, re.findall(r"(?im)^\s*DocumentRoot\s+\"?(/[\w./-]+)", text))
     return Recipe(
         _entry("apache2", _first_and_others([port, *map(int, ports)], not is_redirecting)) | {"packages": ["apache2"]},
-        start_s=2.5,
         agent="" if is_ocf else "systemd:apache2",
         parameters=parameters if is_ocf else {},
         supplied=tuple(
@@ -138,7 +139,6 @@ def nginx(site: Site) -> Recipe:
     all_ports = [*plain, *(int(port) for port, _ in listens)] or [80]
     return Recipe(
         _entry("nginx", _first_and_others(all_ports, bool(is_plain))),
-        start_s=2.5,
         agent="" if is_ocf else "systemd:nginx",
         parameters=removed("httpd", "port") | {"configfile": main_file} if is_ocf else {},
         supplied=tuple(supplied),
@@ -156,12 +156,6 @@ def nginx(site: Site) -> Recipe:
         not_tested=(*servers.not_tested, *(site.default_settings(files) or [_generated(site)])),
         alterations=_assumed_bind(site, text),
     )
-
-
-def nginx_files(files: Sequence[InputFile]) -> list[InputFile]:
-    """Return those of ``files`` that configure nginx."""
-    block = re.compile(r"^\s*(http|server|stream|upstream\s+\S+)\s*\{", re.MULTILINE)
-    return [file for file in files if block.search(file.source.text) and not file.source.text.startswith("#!")]
 
 
 def _nginx_path(file: InputFile) -> str:
@@ -200,7 +194,6 @@ def haproxy(site: Site) -> Recipe:
     all_ports = (port for file in parsed for section in file for _, port, _ in binds(section))
     return Recipe(
         _entry("haproxy", probes),
-        start_s=2.5,
         agent="systemd:haproxy",
         parameters=removed(*site.resource.parameters),
         supplied=tuple(supplied),

@@ -1,10 +1,9 @@
-"""The CIB for the virtual copy of a running cluster, whose current state is the healthy one."""
+"""The CIB of a running cluster, whose current state is the healthy one."""
 
 from __future__ import annotations
 
 from dataclasses import replace
 
-from fenceline.config.adopt.dispositions import Dispositions
 from fenceline.config.formats.cib.values import is_true
 from fenceline.config.formats.cib.view import Cib, deep_copy
 from fenceline.config.formats.xml_tree import Element
@@ -28,33 +27,29 @@ _CONTENTS = {
 }
 
 
-def as_running(config: SourceConfig, state: ClusterState, dispositions: Dispositions) -> SourceConfig:
-    """Return ``config`` with a CIB that runs what the cluster runs in ``state``.
+def as_running(config: SourceConfig, state: ClusterState) -> tuple[SourceConfig, list[Element], list[Element]]:
+    """Return ``config`` with a CIB that runs what the cluster runs in ``state``, its bundles, and what it lacks.
 
     Stopped resources are left out, a standby becomes a ban, and a bundle with one container becomes a group.
     """
     cib = config.require_cib
     root = deep_copy(cib.as_written)
-    for block in root.all("resources"):
-        for bundle in list(block.all("bundle")):
-            if _convert_to_group(bundle):
-                dispositions.record(cib.at(bundle), "stood in", f"the bundle {bundle.get('id')} becomes a group")
+    bundles = [each for block in root.all("resources") for each in list(block.all("bundle")) if _convert_to_group(each)]
     stopped = stopped_ids(state) - {each.name.partition(":")[0] for each in state.resources if each.nodes}
-    for tag in ("resources", "tags", "constraints", "fencing-topology"):
-        for element in (removed for block in root.all(tag) for removed in _remove(block, stopped)):
-            dispositions.record(cib.at(element), "left out", f"{element.get('id')}: not in use on the cluster")
+    blocks = (block for tag in ("resources", "tags", "constraints", "fencing-topology") for block in root.all(tag))
+    unused = [element for block in blocks for element in _remove(block, stopped)]
     standby = [name for name, node in cib.nodes.items() if _is_in_standby(cib, node)]
     units = [unit for block in root.all("resources") for unit in block.children if unit.get("id") in cib.top_level]
     for block in root.all("constraints"):
         block.children += [_ban(unit, node) for unit in units if unit.tag != "template" for node in standby]
     running = Cib(cib.source, root, cib.by_pcs)
     running.obsolete_properties = cib.obsolete_properties
-    return replace(config, cib=running)
+    return replace(config, cib=running), bundles, unused
 
 
 def running_diagnostics(config: SourceConfig, state: ClusterState, budget_s: float) -> list[Diagnostic]:
     """Return the diagnostics of ``config``. An error about ``state``, or only about stopped resources, is a warning."""
-    running = run_rules(as_running(config, state, Dispositions()), budget_s)
+    running = run_rules(as_running(config, state)[0], budget_s)
     in_effect = {each.location for each in running if not _STATE_RULES.issuperset(each.rule_ids)}
     return [
         each if each.is_note or each.location in in_effect else replace(each, severity="warning")

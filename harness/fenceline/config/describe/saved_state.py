@@ -10,7 +10,6 @@ import re
 from collections.abc import Iterator
 from dataclasses import replace
 
-from fenceline.config.adopt.dispositions import Dispositions
 from fenceline.config.formats.cib.values import UNPROMOTED_ROLES
 from fenceline.config.formats.cib.view import Cib, deep_copy
 from fenceline.config.formats.xml_tree import Element
@@ -19,33 +18,21 @@ from fenceline.model import booleans
 
 _SWITCHES = ("maintenance-mode", "stop-all-resources", "maintenance", "standby")
 #: The attributes and properties in which the agents of replicated databases record the state of their copies.
-_AGENT_STATE = re.compile(r"master-.+|.+-data-status|.+_REPL_INFO|.+_replication_info|hana_\w+|lpa_\w+|runs_ers_\w+")
+AGENT_STATE = re.compile(r"master-.+|.+-data-status|.+_REPL_INFO|.+_replication_info|hana_\w+|lpa_\w+|runs_ers_\w+")
 
 
-def without_saved_state(config: SourceConfig, dispositions: Dispositions, is_running: bool) -> SourceConfig:
-    """Return ``config`` with a CIB that lacks the state, and record each setting that was removed.
-
-    A switch may have been forgotten, and so is an alteration. If the cluster ``is_running``, ``as_running`` has
-    already given a standby and a stopped resource their effect.
-    """
+def without_saved_state(config: SourceConfig) -> tuple[SourceConfig, list[Element]]:
+    """Return ``config`` with a CIB that lacks the state, and the name-value pairs that were removed."""
     cib = config.require_cib
     root = deep_copy(cib.as_written)
+    removed = []
     for block in _blocks_with_state(root):
         for pair in [pair for pair in block.all("nvpair") if _is_state(pair.get("name"), pair.get("value"))]:
             block.children.remove(pair)
-            dispositions.record(
-                cib.at(pair),
-                "left out",
-                f"{pair.get('name')}={pair.get('value')} is saved run-time state: the cluster is tested without it",
-            )
-            name = pair.get("name").replace("_", "-")
-            is_in_effect = is_running and name in ("standby", "target-role")
-            if not (is_in_effect or _AGENT_STATE.fullmatch(pair.get("name"))):
-                change = f"{name} is removed. Save the configuration while the cluster is in normal operation"
-                dispositions.record_alteration(cib.at(pair), change, "always")
+            removed.append(pair)
     stateless = Cib(cib.source, root, cib.by_pcs)
     stateless.obsolete_properties = cib.obsolete_properties
-    return replace(config, cib=stateless)
+    return replace(config, cib=stateless), removed
 
 
 def _blocks_with_state(root: Element) -> Iterator[Element]:
@@ -58,7 +45,7 @@ def _blocks_with_state(root: Element) -> Iterator[Element]:
 
 
 def _is_state(name: str, value: str) -> bool:
-    name = name if _AGENT_STATE.fullmatch(name) else name.replace("_", "-")
+    name = name if AGENT_STATE.fullmatch(name) else name.replace("_", "-")
     if name == "target-role":
         return value.lower() in ("stopped", *UNPROMOTED_ROLES)
     if name in ("is-managed", "is-managed-default"):
@@ -66,4 +53,4 @@ def _is_state(name: str, value: str) -> bool:
     if name in _SWITCHES:
         return booleans.PACEMAKER.is_true(value)
     # master-max and master-node-max are meta attributes of a clone.
-    return bool(_AGENT_STATE.fullmatch(name)) and name not in ("master-max", "master-node-max")
+    return bool(AGENT_STATE.fullmatch(name)) and name not in ("master-max", "master-node-max")
