@@ -63,7 +63,8 @@ class Profile(Strict):
     - ``any``: no limit. Services are required only while enough of the cluster is left.
     - ``maintenance``: the administrative actions alone are survivable, and one other fault at a time is added.
 
-    ``share_during_failover`` is the share of faults that are triggered by a stage of a failover, not by the clock.
+    ``share_during_failover`` is the share of faults that are triggered by a stage of a failover, not by the clock. It
+    counts from the first fault that causes such a stage.
     """
 
     description: str = ""

@@ -1,7 +1,7 @@
 """Generates schedules (lists of timed faults) from a profile (weights of faults).
 
 The same seed, topology, profile and version give the same schedule on every host. An action is injected either at a
-fixed time, or is anchored: it waits for a moment of a failover, such as "fencing starts".
+fixed time, or is anchored: it waits for a moment, such as "fencing starts", that an earlier action brings about.
 """
 
 from __future__ import annotations
@@ -15,7 +15,7 @@ from importlib.metadata import version
 from typing import Any
 
 from fenceline.chaos.generation.footprints import Footprints
-from fenceline.chaos.generation.moments import DELAYS_S, failover_moments
+from fenceline.chaos.generation.moments import DELAYS_S, moments_caused_by
 from fenceline.chaos.generation.parameters import (
     SHARE_NEAR_TIMEOUT,
     alternatives,
@@ -105,7 +105,6 @@ class ScheduleGenerator:
         for name in sorted(self._limits - {_SPLIT, *FAULTS}):
             raise FaultError(f"limits of the topology {topology.name}: {FAULTS.unknown_message(name)}")
         self._step_writer = StepWriter(topology, self.service)
-        self._moments = failover_moments(topology, self.service)
         self._timeouts_s = timeouts_s(topology, self.service)
         self._variations = variations or [(topology, changes)]
         self._generators: dict[str, ScheduleGenerator] = {}
@@ -186,34 +185,37 @@ class ScheduleGenerator:
         """Return the actions in the order of their times. An anchored one follows the action generated before it."""
         actions: list[Action] = []
         footprints: list[Footprint] = []
+        moments: list[str] = []
         now_s = stream.between(*self.profile.interval)
         if now_s >= length_s > self.profile.interval[0]:  # The schedule would be empty.
             now_s = (self.profile.interval[0] + length_s) / 2
         while now_s < length_s:
             for _ in range(_MAX_ATTEMPTS):
-                candidate = self._candidate(stream, stream.choice(swarm), not actions, now_s, length_s)
+                candidate = self._candidate(stream, stream.choice(swarm), not actions, moments, now_s, length_s)
                 if candidate is not None and self._is_compatible(candidate[1], footprints):
                     actions.append(candidate[0])
                     footprints.append(candidate[1])
+                    if candidate[0].at is not None:
+                        moments += moments_caused_by(candidate[1], self.topology, self.service, length_s)
                     break
             now_s = round(now_s + stream.between(*self.profile.interval), 1)
         return actions
 
-    def _choose_timing(self, stream: RandomStream, is_first: bool, now_s: float) -> dict[str, Any]:
+    def _choose_timing(self, stream: RandomStream, moments: Sequence[str], now_s: float) -> dict[str, Any]:
         """Return the timing fields of the next action: ``at``, or ``after`` and ``delay``."""
-        if not is_first and self._moments and stream.happens(self.profile.share_during_failover):
-            return {"after": stream.choice(self._moments), "delay": stream.choice(DELAYS_S)}
+        if moments and stream.happens(self.profile.share_during_failover):
+            return {"after": stream.choice(moments), "delay": stream.choice(DELAYS_S)}
         return {"at": now_s}
 
     def _candidate(
-        self, stream: RandomStream, name: str, is_first: bool, now_s: float, length_s: float
+        self, stream: RandomStream, name: str, is_first: bool, moments: Sequence[str], now_s: float, length_s: float
     ) -> tuple[Action, Footprint] | None:
         """Return a random next action with the fault ``name``, or None if its parameters do not apply."""
         fault = self.random_fault(stream, name)
         if fault is None or (is_first and self._is_ineffective_at_start(fault)):
             return None
         ends_by_itself = duration_of(fault) is not None
-        timing = self._choose_timing(stream, is_first, now_s)
+        timing = self._choose_timing(stream, moments, now_s)
         seconds = self._duration_s(stream, round(max(1.0, length_s - timing.get("at", now_s)), 1))
         if seconds <= getattr(fault, "period", 0.0):
             return None  # It would be healed before it repeats.
