@@ -5,10 +5,10 @@
 second-try  the README's scenario in virtual time, after an edit. This checkout keeps its cluster.
 readme      the README's scenario on the default driver
 idle        40 idle simulated seconds on web-iscsi, on one CPU
-nightly     the faults that take effect in 12 episodes of the nightly plan on three topologies, on one CPU
+nightly     the faults that take effect in the nightly plan: 3 minutes on each of 5 topologies drawn by lot, on one CPU
 suite       `pytest features/`: once in the other checkout, and here with three seeds. It also lists the downtimes.
 
-The default is all, which takes 90 minutes. The host must be idle, and the guest images must be in the cache. Each run
+The default is all, which takes 110 minutes. The host must be idle, and the guest images must be in the cache. Each run
 keeps its result in a folder below DIR, and a later call repeats only those whose folder is missing.
 """
 
@@ -17,6 +17,7 @@ from __future__ import annotations
 import argparse
 import json
 import os
+import random
 import statistics
 import subprocess
 import sys
@@ -25,6 +26,7 @@ import time
 from collections.abc import Callable, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import asdict, dataclass
+from functools import partial
 from pathlib import Path
 
 import yaml
@@ -56,7 +58,8 @@ Feature: Idle
     And 40 seconds pass
     Then "web" was not interrupted
 """
-_NIGHTLY = {"topologies": ["web-iscsi", "ledger-drbd", "lvs-keepalived"], "episodes": 12, "seed": 67, "clusters": 1}
+#: The plan gives each topology the same time, so its rate is the mean of theirs.
+_NIGHTLY, _NIGHTLY_TOPOLOGIES = {"time": "3min", "triage": 0, "seed": 67, "clusters": 1, "min_decided": 1}, 5
 
 
 @dataclass(frozen=True)
@@ -155,17 +158,24 @@ def idle(other: Path, folder: Path) -> None:
 
 def nightly(other: Path, folder: Path) -> None:
     """Count the faults that take effect in a core-hour."""
+    shipped = yaml.safe_load((other / "nightly/plan.yaml").read_text())["topologies"]
+    topologies = random.Random(SEEDS[0]).sample(shipped, _NIGHTLY_TOPOLOGIES)
 
-    def faults_per_hour(checkout: Path, name: str, cpu: int) -> float:
+    def faults_per_hour(topology: str, checkout: Path, side: str, cpu: int) -> float:
+        name, settings = f"{side}-{topology}", _NIGHTLY | {"topologies": [topology]}
         plan, runs = folder / f"{name}.yaml", folder / name / "runs"
-        plan.write_text(yaml.safe_dump(yaml.safe_load((checkout / "nightly/plan.yaml").read_text()) | _NIGHTLY))
+        plan.write_text(yaml.safe_dump(yaml.safe_load((checkout / "nightly/plan.yaml").read_text()) | settings))
         baseline = str(checkout / "nightly/baseline.yaml")
         command = ["-m", "fenceline.cli", "chaos", "nightly", str(plan), "--baseline", baseline, "-o", str(runs)]
         cpu_s = timed(checkout, folder / name, command, cpu).cpu_s
         outcomes = [json.loads(path.read_text()) for path in runs.glob("episodes/*/outcome.json")]
         return 3600 * sum(outcome["confirmed"] for outcome in outcomes) / cpu_s
 
-    report("faults that take effect", "per core-hour", *_side_by_side(other, faults_per_hour))
+    rates = {topology: _side_by_side(other, partial(faults_per_hour, topology)) for topology in topologies}
+    for topology, (theirs, ours) in rates.items():
+        report(f"faults that take effect on {topology}", "per core-hour", theirs, ours)
+    theirs, ours = ([statistics.mean(rate for (rate,) in side)] for side in zip(*rates.values(), strict=True))
+    report("faults that take effect", "per core-hour", theirs, ours)
 
 
 def downtimes(folder: Path) -> dict[str, str]:
