@@ -303,7 +303,8 @@ def test_a_readmitted_node_is_not_rebooted(reserved):
 def ending(context, monkeypatch):
     """Record the phases that the context runs at its end, with the cluster's part stubbed."""
     done: list[str] = []
-    monkeypatch.setattr("fenceline.scenario.context.settle", lambda *_, **__: done.append("settled") or 0.0)
+    for module in ("context", "settling"):
+        monkeypatch.setattr(f"fenceline.scenario.{module}.settle", lambda *_, **__: done.append("settled"))
     monkeypatch.setattr("fenceline.scenario.context.reason_to_skip_recovery", lambda *_: None)
     monkeypatch.setattr("fenceline.scenario.context.heal_and_recover", lambda cluster: done.append("recovery") or True)
     monkeypatch.setattr(context.run, "collect_final_evidence", lambda cluster: done.append("look back"))

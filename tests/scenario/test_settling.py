@@ -17,7 +17,7 @@ from fenceline.machines.virtual.clock import VirtualClock
 from fenceline.model.event import DECISION_SOURCE, Append, BootSkipped, Settled, events_of
 from fenceline.model.verdict import Verdict
 from fenceline.observe.log import EventLog
-from fenceline.scenario.settling import settle
+from fenceline.scenario.settling import settle, settle_and_read
 from tests.fakes import make_cluster
 from tests.judge.logs import A, B, green
 
@@ -163,6 +163,24 @@ def test_an_outage_right_after_recovery_is_waited_for(context, monkeypatch):
     assert read == [B], "what was acknowledged is read back when nothing can happen to it any more"
     last = [event for event in context.run.log.events() if event.kind == "settled"][-1]
     assert last.data["after"] == "healing" and DOWN in last.data["waited_for"]
+
+
+@pytest.mark.parametrize(("outage_s", "reads"), [(None, [A]), (6.0, [A, A]), (600.0, [A, None])])
+def test_an_outage_that_begins_during_the_last_read_is_watched_to_its_end_or_its_budget(context, outage_s, reads):
+    read = []
+    with answered_client(context, A) as client:
+
+        def read_back():
+            read.append(client.node)
+            if outage_s and len(read) == 1:
+                client.node = None
+                context.clock.soon(outage_s, setattr, client, "node", A)
+                context.clock.sleep(3.0)
+
+        start_s = context.clock.now()
+        settle_and_read(context.cluster, read_back)
+        assert read == reads
+        assert context.clock.now() - start_s > min(outage_s or 0, 30)
 
 
 def test_the_time_of_a_slow_scan_does_not_count_as_quiet(context, monkeypatch):

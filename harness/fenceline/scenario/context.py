@@ -32,7 +32,7 @@ from fenceline.scenario.names import SECOND_TOPOLOGY
 from fenceline.scenario.pool import ClusterPool
 from fenceline.scenario.roles import THE_DC, assign_roles, resolve_node
 from fenceline.scenario.run import Run
-from fenceline.scenario.settling import settle
+from fenceline.scenario.settling import settle, settle_and_read
 from fenceline.scenario.step_log import UNDECIDED_ERRORS, StepLog, is_failed_check
 from fenceline.scenario.windows import Windows
 from fenceline.stacks.state import ClusterState
@@ -253,10 +253,9 @@ class ScenarioContext:
             is_healthy = heal_and_recover(cluster)
         if is_healthy:
             self.pool.mark_healthy(cluster)
-            # a service may stop answering again right after recovery, for example when a node's agents restart
-            settle(cluster, Until.END, "healing")
-            # acknowledged writes must also survive the healing
-            self.run.read_back(cluster)
+            # A service may stop answering again right after recovery, for example when a node's agents restart.
+            # Acknowledged writes must also survive the healing.
+            settle_and_read(cluster, lambda: self.run.read_back(cluster))
 
     def record_state(self) -> None:
         """Query the cluster's state for the log. A query that fails is recorded too."""

@@ -25,8 +25,18 @@ _OVERDUE_NS = 1_000_000
 _QUICKEST_BOOT_S = 4.0  # that of a virtual machine
 
 
-def settle(cluster: Cluster, until: Until, after: str = "steps", look: Callable[[], object] | None = None) -> None:
-    """Wait until ``cluster`` has settled. Steps and runs all end by this rule.
+def settle_and_read(cluster: Cluster, read_back: Callable[[], None]) -> None:
+    """End a healed run: settle, and ``read_back``. That takes time, so do both again if an outage began meanwhile."""
+    has_settled = settle(cluster, Until.END, "healing")
+    read_back()
+    now_ns = cluster.log.clock.now_ns() - _OVERDUE_NS
+    if has_settled and waits(History(cluster.log.complete_events(), cluster.topology), now_ns, Until.END):
+        settle(cluster, Until.END, "healing")
+        read_back()
+
+
+def settle(cluster: Cluster, until: Until, after: str = "steps", look: Callable[[], object] | None = None) -> bool:
+    """Wait until ``cluster`` has settled, and return whether it did. Steps and runs all end by this rule.
 
     Args:
         cluster: The cluster under test.
@@ -63,6 +73,7 @@ def settle(cluster: Cluster, until: Until, after: str = "steps", look: Callable[
         seconds = round((clock.now_ns() - start_ns) / SECOND, 3)
         restless = found[0].description if is_restless else ""
         cluster.log.add(Settled(seconds=seconds, waited_for=waited_for, after=after, restless=restless))
+    return not found
 
 
 def _pause_s(cluster: Cluster, awaited: list[Wait], start_ns: int, is_watching: bool) -> float:
