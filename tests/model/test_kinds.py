@@ -201,12 +201,10 @@ def storage_references(text: str, kind: str) -> list[str]:
 
 @pytest.mark.parametrize("kind", STORAGE)
 def test_no_code_outside_its_folder_names_a_kind_of_storage(kind):
+    own = (f"storage/{kind}/", f"config/describe/{kind}.py", "config/adopt/")
     for path in FILES:
         name = str(path.relative_to(ROOT))
-        if (
-            not name.startswith((f"harness/fenceline/storage/{kind}/", "harness/fenceline/config/adopt/"))
-            and name not in STORAGE_ALLOWED
-        ):
+        if not name.removeprefix("harness/fenceline/").startswith(own) and name not in STORAGE_ALLOWED:
             assert storage_references(path.read_text(), kind) == [], name
 
 
