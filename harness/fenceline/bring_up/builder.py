@@ -204,12 +204,8 @@ class MachinePlan:
             add_usual_boot(seed)
         if topology.stack.runs_own_configuration and not is_cloud:
             seed.first_boot.append(_DEFAULT_STOP_TIMEOUT)
-        if settings.role == "cluster":
-            self.stack.seed_member(node, seed)
-        else:
-            self.stack.seed_helper(node, seed)
-        if topology.stack.config_folder:
-            own_files.seed_files(topology, node, seed, self.secrets.bmc_password)
+        topology.installer.seed_stack(self.stack, node, seed)
+        own_files.seed_files(topology, node, seed, self.secrets.bmc_password)
         bmcs = bmc_settings(topology, self.secrets.bmc_password)
         if node in bmcs and not is_cloud:
             seed.add("/usr/sbin/fence_fenceline", _FENCE_AGENT.read_text(), 0o755)

@@ -12,7 +12,6 @@ from fenceline.core.masking import KnownSecrets, Secrets
 from fenceline.core.project import CONFIG_FOLDER
 from fenceline.model.event_masking import secrets_of_run
 from fenceline.model.host_access import project_files
-from fenceline.model.installation.provision_cache import read_result
 from fenceline.model.topology import Topology
 
 #: Configuration files are small. These limits keep the search of an application's folder short.
@@ -27,7 +26,7 @@ def topology_secrets(topology: Topology) -> KnownSecrets:
         sources += [config, str(Path(config).with_name(CONFIG_FOLDER))]  # adopt keeps the real passwords there
     for source in sources:
         secrets.add(_secrets_in_files(tuple(_small_texts(Path(source)))))
-    if topology.provision is not None and (result := read_result(topology.provision)):
+    if result := topology.installer.result():
         secrets.add([*result.user_secrets, result.password])
     return secrets
 

@@ -12,9 +12,9 @@ from fenceline.bring_up.member_changes import Settings
 from fenceline.core.errors import FaultError
 from fenceline.guest.seed import SeedDisk
 from fenceline.machines.image.rootfs import deb_files
-from fenceline.model.installation.configuration import CIB_FILE, Command, Files
+from fenceline.model.installation.configuration import Command, Files
+from fenceline.model.installation.installer import CIB_FILE
 from fenceline.model.installation.reconfiguration import Reconfiguration, configurations, full_path, reconfiguration
-from fenceline.model.installation.supplied_files import supplied_files
 from fenceline.model.installation.variation_fields import Variation
 from fenceline.model.load import TopologyError, as_varied, parse_topology
 from fenceline.model.storage import storage_kinds_in
@@ -98,7 +98,7 @@ def _installed_files(topology: Topology, secrets: Secrets) -> dict[str, dict[str
     stack = make_stack(topology, {}, secrets.bmc_password, lambda node: False)
     varied = reconfiguration(topology) if topology.variation.settings else Reconfiguration({})
     result = {}
-    for node, supplied in supplied_files(topology).items():
+    for node, supplied in topology.installer.supplied_files().items():
         seed = SeedDisk()
         if topology.provision is None:
             for kind in storage_kinds_in(topology):

@@ -19,7 +19,6 @@ from fenceline.chaos.campaign_store import Episode
 from fenceline.chaos.outcome import Outcome
 from fenceline.chaos.random_stream import RandomStream
 from fenceline.chaos.schedule import Schedule, check_schedule, dump_schedule, topology_of
-from fenceline.model.installation.described_settings import only_describes
 from fenceline.model.installation.reconfiguration import reconfiguration
 from fenceline.model.saved_secrets import masked
 from fenceline.model.topology import Topology
@@ -95,7 +94,9 @@ def settings_diff(before: Topology, after: Topology) -> Iterator[str]:
     """
     documents = (topology.model_dump(mode="json", exclude={"variation"}) for topology in (before, after))
     old, new = (dict(flat_settings(masked(document))) for document in documents)
-    for path in (path for path in old | new if old.get(path) != new.get(path) and not only_describes(after, path)):
+    for path in (
+        path for path in old | new if old.get(path) != new.get(path) and not after.installer.only_describes(path)
+    ):
         yield from (f"{sign} {path}: {values[path]}" for sign, values in (("-", old), ("+", new)) if path in values)
     yield from reconfiguration(after).proposal()
 

@@ -57,7 +57,7 @@ def topology_problems(topology: TopologyFields) -> list[str]:
         *cluster_problems(topology),
         *virtual_machine_problems(topology),
         *stack_problems(topology),
-        *_provision_problems(topology),
+        *topology.installer.problems(),
         *_variation_problems(topology),
         *_upgrade_problems(topology),
     ]
@@ -81,37 +81,6 @@ def _upgrade_problems(topology: TopologyFields) -> Iterator[str]:
         return
     if topology.upgrade.variation.start_on:
         yield "upgrade.variation.start_on: an upgrade moves no service: remove it"
-    for name in topology.upgrade.guest_fields:
-        if topology.provision is not None and name != "debs":
-            yield f"upgrade.{name}: a machine of provision keeps its disk: give debs or a variation instead"
-
-
-def _provision_problems(topology: TopologyFields) -> Iterator[str]:
-    provision = topology.provision
-    if provision is None:
-        if topology.stack.provisioned:
-            yield "stack.provisioned: only Fenceline sets this field: remove it"
-        if any(guest and guest.image for guest in (topology.guest, *(node.guest for node in topology.nodes.values()))):
-            yield "guest.image: Fenceline writes no cluster configuration into an image: add provision, with a playbook"
-        for name in (name for name, node in topology.nodes.items() if node.disk):
-            yield f"nodes.{name}.disk: is for a topology with provision: remove it"
-        return
-    if not topology.stack.provisioned or topology.stack.config_folder:
-        yield "stack: with provision, it only describes the cluster: remove config and provisioned"
-    if not topology.networks_with("service"):
-        yield "networks: provision needs a network with the role service"
-    for name in (name for name in topology.nodes if "_" in name and topology.has_cloud_image(name)):
-        yield f"nodes.{name}: cloud-init cannot set a host name with an underscore: write a hyphen"
-    if any(map(topology.has_cloud_image, topology.nodes)):
-        for name in (name for name, network in topology.networks.items() if network.bond):
-            yield f"networks.{name}.bond: is not supported with guest.image"
-    for group, nodes in provision.groups.items():
-        for node in (node for node in nodes if node not in topology.provisioned_nodes):
-            yield f"provision.groups.{group}: there is no {node!r}; there are {', '.join(topology.provisioned_nodes)}"
-    disks = [disk.name for kind in storage_kinds_in(topology) for disk in kind.disks(topology)]
-    for path, disk in provision.devices.items():
-        if disk not in disks:
-            yield f"provision.devices.{path}: storage has no disk {disk!r}; it has {', '.join(disks) or 'none'}"
 
 
 def _network_problems(topology: TopologyFields) -> list[str]:

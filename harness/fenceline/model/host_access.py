@@ -45,11 +45,7 @@ def executable_fields(topology: TopologyFields) -> dict[str, tuple[str, object]]
         if (value := getattr(guest, kind))
     }
     fields |= {f"{field}.image": ("image", guest.image) for field, guest in _guests(topology) if guest.is_download}
-    if topology.provision is not None and topology.provision.hosts:
-        fields["provision.hosts"] = ("hosts", topology.provision.hosts)
-    if topology.provision is not None and topology.provision.ansible:  # Ansible evaluates variables on the host
-        settings = topology.provision.model_dump(include={"ansible", "groups", "variables", "arguments"})
-        fields["provision.ansible"] = ("ansible", settings)
+    fields |= topology.installer.executable_fields()
     for name, service in topology.services.items():
         for index, resource in enumerate(service.group):
             if isinstance(resource, AgentResource) and "command" in resource.probe:
@@ -99,11 +95,7 @@ def host_paths(topology: TopologyFields) -> Iterator[tuple[str, str]]:
     """Yield (field, path) for each host file or folder that ``topology`` names."""
     yield from image_paths(topology)
     yield from ((field, files.source) for field, files in _resource_files(topology))
-    if config := topology.stack.config_folder:
-        yield "stack.config", config
-    if (provision := topology.provision) is not None:
-        yield f"provision.{'ansible' if provision.ansible else 'script'}", str(provision.program)
-        yield from (("provision.inputs", path) for path in provision.inputs)
+    yield from topology.installer.host_paths()
 
 
 def named_folders(folder: Path | None, project_folders: Sequence[Path] = ()) -> list[Path]:

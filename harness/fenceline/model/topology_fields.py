@@ -14,12 +14,12 @@ from pydantic import Field
 
 from fenceline.model.alteration import Alteration
 from fenceline.model.blank_guest import blank_guest
-from fenceline.model.declared_daemons import AgentResource
 from fenceline.model.fencing import Fencing
 from fenceline.model.filesystems import CLUSTER_FILESYSTEMS
 from fenceline.model.guest import Guest
 from fenceline.model.hardware import HARDWARE, CpuCost, Hardware, HardwareName
-from fenceline.model.installation.provision import OWN_CLIENT, Provision
+from fenceline.model.installation.installer import Installer, Playbook, SuppliedFiles
+from fenceline.model.installation.provision import Provision
 from fenceline.model.installation.variation_fields import Variation
 from fenceline.model.service import Filesystem, Service
 from fenceline.model.stack import STACKS, StackModel, default_stack
@@ -28,7 +28,6 @@ from fenceline.model.strict import Name, NodeName, SingleLine, Strict
 from fenceline.model.topology_view import NetworkRole, NodeRole
 from fenceline.model.units import Bandwidth, Duration, MillisecondSetting, Size
 from fenceline.model.upgrade import Upgrade
-from fenceline.model.virtual_machines import virtual_machine_packages
 
 # Both sections are built from the installed plug-ins, so a type checker sees only what all plug-ins have in common.
 if TYPE_CHECKING:
@@ -248,6 +247,13 @@ class TopologyFields(Strict):
     form_deadline: Duration = Field(120.0, description="time within which the cluster must be healthy and answer")
 
     @property
+    def installer(self) -> Installer:
+        """What sets its machines up."""
+        if self.provision is not None:
+            return Playbook(self, self.provision)
+        return SuppliedFiles(self, folder) if (folder := self.stack.config_folder) else Installer(self)
+
+    @property
     def has_fabric(self) -> bool:
         """Whether Fenceline has built the networks. If not, a network fault consists of rules inside the nodes."""
         return not self.attached
@@ -285,30 +291,12 @@ class TopologyFields(Strict):
     @property
     def packages(self) -> frozenset[str]:
         """The additional packages that its guests need."""
-        storage_packages = [kind.packages(self) for kind in storage_kinds_in(self)]
-        if self.provision is not None:
-            return frozenset().union(*storage_packages)
-        packages = {
-            package
-            for service in self.services.values()
-            for resource in service.group
-            if isinstance(resource, AgentResource)
-            for package in resource.packages
-        }
-        packages |= virtual_machine_packages(self) | ({"snmp"} if self.fencing.pdus else set())
-        return self.stack.packages.union(packages, *storage_packages)
+        return self.installer.packages().union(*(kind.packages(self) for kind in storage_kinds_in(self)))
 
     @property
     def package_groups(self) -> frozenset[str] | None:
         """The optional groups of packages that its guests need, or None for all if that cannot be known."""
-        if self.provision is not None:
-            return frozenset()
-        resources = [resource for service in self.services.values() for resource in service.group]
-        has_unknown_needs = any(isinstance(resource, AgentResource) and not resource.packages for resource in resources)
-        if self.stack.package_groups is None or self.stack.runs_own_configuration or has_unknown_needs:
-            return None
-        daemons = (resource.daemon_kind for resource in resources if resource.kind == "daemon")
-        return self.stack.package_groups.union(*(daemon.package_groups for daemon in daemons))
+        return self.installer.package_groups()
 
     def guest_of(self, node: str) -> Guest:
         """Return the guest system of ``node``."""
@@ -325,8 +313,7 @@ class TopologyFields(Strict):
     @property
     def provisioned_nodes(self) -> tuple[str, ...]:
         """The machines that ``provision`` sets up: all but the site's storage hosts, and Fenceline's own client."""
-        names = (name for name, node in self.nodes.items() if node.role != "storage" and name != OWN_CLIENT)
-        return tuple(names) if self.provision else ()
+        return self.installer.blank_nodes
 
     @property
     def is_blank(self) -> bool:

@@ -17,10 +17,9 @@ import yaml
 
 from fenceline.core.errors import FencelineError
 from fenceline.model.documents import parse_yaml
-from fenceline.model.installation.described_settings import is_configuration, only_describes
+from fenceline.model.installation.described_settings import is_configuration
 from fenceline.model.installation.provision_cache import is_variable_used
 from fenceline.model.installation.reconfiguration import implied_description, reconfiguration
-from fenceline.model.installation.supplied_files import untranslated_line
 from fenceline.model.installation.variation_fields import FILE_PLACE, OWN_NAMES
 from fenceline.model.load import TopologyError, find_topology, load_with_overrides, read_topology_file
 from fenceline.model.setting_paths import leaves, merged, override
@@ -80,14 +79,14 @@ def _with_applied_overrides(raw: _Changes, changes: _Changes, installed: Topolog
         if is_input and old.get(path) not in (value, os.path.realpath(str(value))):
             return changes
     differing = (path for path in new | old if old.get(path, ...) != new.get(path, ...))
-    settings = {path: new.get(path) for path in differing if installed and only_describes(installed, path)}
+    settings = {path: new.get(path) for path in differing if installed and installed.installer.only_describes(path)}
     return merged({"variation": {"settings": settings}}, changes) if settings else changes
 
 
 def _setting_override(raw: _Changes, path: str, value: Any, installed: Topology | None) -> _Changes:
     """Return the override of ``raw`` that gives the cluster ``value`` at ``path``."""
     if re.fullmatch(FILE_PLACE, path):
-        if installed and (line := untranslated_line(installed, path[path.index("/") :], str(value))):
+        if installed and (line := installed.installer.untranslated_line(path[path.index("/") :], str(value))):
             raise ValueError(
                 f"adopt has replaced line {line} for the test cluster: start from the file in adopted/, or adopt your "
                 "files again and use `fenceline compare --after`"
@@ -103,7 +102,7 @@ def _setting_override(raw: _Changes, path: str, value: Any, installed: Topology 
         return dict(override(raw, path, value))
     # A setting that the installer takes is only read back.
     varied = {"variation": {"settings": _by_path(path, value)}}
-    return varied if only_describes(installed, path) else merged(override(raw, path, value), varied)
+    return varied if installed.installer.only_describes(path) else merged(override(raw, path, value), varied)
 
 
 def _by_path(path: str, value: Any) -> dict[str, Any]:

@@ -39,9 +39,9 @@ from fenceline.machines.image.guest_image import DRAFT_PREFIX, builder_lock, rem
 from fenceline.machines.kinds import BootsDisks, WritesRootDisks, kinds_with
 from fenceline.machines.protocol import Power
 from fenceline.model.addressing import harness_address
+from fenceline.model.installation.installer import KEPT_FILES
 from fenceline.model.installation.provision import Provision, provision_store
 from fenceline.model.installation.provision_cache import RESULT, ProvisionResult, file_hashes, input_files, read_result
-from fenceline.model.installation.supplied_files import KEPT_FILES
 from fenceline.model.topology import Topology
 from fenceline.observe.log import EventLog
 from fenceline.provision import mirror_proxy

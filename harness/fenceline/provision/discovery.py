@@ -29,10 +29,10 @@ from fenceline.core.masking import mask
 from fenceline.core.progress import Progress
 from fenceline.core.terminal import one_line
 from fenceline.model.documents import errors_text
+from fenceline.model.installation.installer import KEPT_FILES
 from fenceline.model.installation.provision import OWN_CLIENT
 from fenceline.model.installation.provision_cache import RunningUnit
 from fenceline.model.installation.reconfiguration import configurations
-from fenceline.model.installation.supplied_files import KEPT_FILES
 from fenceline.model.setting_paths import merged
 from fenceline.model.stack import STACKS
 from fenceline.model.stack_protocols import HasLiveSettings

@@ -276,6 +276,9 @@ class SessionStack(ABC):
         """Return none: most stacks treat all replicas alike."""
         return frozenset()
 
+    def seed_machine(self, node: str, seed: SeedDisk) -> None:  # noqa: B027  (most stacks need nothing)
+        """Add to ``seed`` what the software needs of the machine ``node``, also if a playbook installs it."""
+
     def repair_by_hand(self) -> bool:
         """Do nothing: the members of most stacks rejoin by themselves."""
         return False

@@ -18,18 +18,11 @@ from fenceline.guest.seed import SeedDisk
 from fenceline.model.addressing import bmc_address, management_address, pdu_address
 from fenceline.model.documents import read_text
 from fenceline.model.fencing import BMC_USER
-from fenceline.model.installation.supplied_files import supplied_folder
 from fenceline.model.strict import NODE_NAME
 from fenceline.model.topology import Topology
 
 CIB, COROSYNC, FILES, SETUP, REPAIR = "cib.xml", "corosync.conf", "files", "setup.sh", "repair.sh"
 _PLACEHOLDER = re.compile(rf"@(bmc-user|bmc-password|(?:bmc|management|pdu) {NODE_NAME})@")
-
-
-def _folder(topology: Topology) -> Path:
-    folder = supplied_folder(topology)
-    assert folder is not None, "stack.config is not set"
-    return folder
 
 
 def read_file(topology: Topology, name: str, bmc_password: str) -> str | None:
@@ -38,17 +31,19 @@ def read_file(topology: Topology, name: str, bmc_password: str) -> str | None:
     Raises:
         FencelineError: If the file is a symbolic link that leads out of the folder, or is not text.
     """
-    path = confined(_folder(topology), name)
-    if not path.is_file():
+    folder = topology.installer.folder
+    if folder is None or not (path := confined(folder, name)).is_file():
         return None
     return fill_placeholders(topology, read_text(path), bmc_password)
 
 
 def seed_files(topology: Topology, node: str, seed: SeedDisk, bmc_password: str) -> None:
     """Add the files of ``node`` to ``seed``, in place of generated ones, and run its ``setup.sh`` at boot."""
+    if (folder := topology.installer.folder) is None:
+        return
     prefixes = {"own-setup": ""} if node in topology.cluster_nodes else {}
     for name, prefix in (prefixes | {"own-node-setup": f"nodes/{node}/"}).items():
-        root = confined(_folder(topology), f"{prefix}{FILES}")
+        root = confined(folder, f"{prefix}{FILES}")
         if root.is_dir():
             for path in filter(Path.is_file, sorted(root.rglob("*"))):
                 text = read_file(topology, f"{prefix}{FILES}/{path.relative_to(root)}", bmc_password)

@@ -10,8 +10,8 @@ from fenceline.bring_up.builder import Secrets
 from fenceline.bring_up.upgrade_plan import upgrade_plan
 from fenceline.chaos.comparison.change import Change, route_of
 from fenceline.core.places import cache_dir, shipped
+from fenceline.model.installation.installer import KEPT_FILES
 from fenceline.model.installation.provision_cache import RESULT, ProvisionResult
-from fenceline.model.installation.supplied_files import KEPT_FILES
 from fenceline.model.load import TOPOLOGY_DIR, load_with_overrides
 from fenceline.model.setting_paths import merged
 from fenceline.model.variation import varied_changes

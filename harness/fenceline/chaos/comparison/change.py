@@ -16,11 +16,10 @@ from fenceline.bring_up.upgrade_plan import UpgradePlan, stated_settings, upgrad
 from fenceline.core.errors import FencelineError
 from fenceline.core.masking import mask
 from fenceline.model.host_access import host_paths
-from fenceline.model.installation.configuration import CIB_FILE
-from fenceline.model.installation.described_settings import is_configuration, only_describes
-from fenceline.model.installation.provision_cache import file_hashes, input_files, tree_hash
+from fenceline.model.installation.described_settings import is_configuration
+from fenceline.model.installation.installer import CIB_FILE
+from fenceline.model.installation.provision_cache import file_hashes, tree_hash
 from fenceline.model.installation.reconfiguration import Reconfiguration, configurations, full_path, reconfiguration
-from fenceline.model.installation.supplied_files import supplied_files
 from fenceline.model.load import TopologyError
 from fenceline.model.saved_secrets import masked
 from fenceline.model.setting_paths import leaves
@@ -44,11 +43,7 @@ def contents(topology: Topology) -> dict[str, Any]:
             result |= {} if re.match(_INSTALLER, path) else {path: f"{Path(value).name} {tree_hash(Path(value))}"}
         elif path != "provision.key" and value not in (None, [], {}):
             result[path] = value
-    section, files = "provision", input_files(topology.provision) if topology.provision else {}
-    if folder := topology.stack.config_folder:
-        section = "stack.config"
-        files = {str(file.relative_to(folder)): file for file in sorted(Path(folder).rglob("*")) if file.is_file()}
-    return result | {f"{section}/{name}": digest for name, digest in file_hashes(files).items()}
+    return result | file_hashes(topology.installer.inputs())
 
 
 @dataclass(frozen=True)
@@ -75,7 +70,7 @@ class Change:
         is_installed_anew = self.has_other_installer or any(path.startswith("guest.") for path in self.paths)
         if is_installed_anew or self.after.variation != self.before.variation:
             return []
-        return [path for path in self.paths if only_describes(self.after, path)]
+        return [path for path in self.paths if self.after.installer.only_describes(path)]
 
     @cached_property
     def settings(self) -> dict[str, Any]:
@@ -91,8 +86,8 @@ class Change:
     @cached_property
     def files(self) -> dict[str, dict[str, str]]:
         """By machine, the new text of each whole file that differs, as far as that is known. A CIB is no such file."""
-        old = supplied_files(self.before)
-        new = supplied_files(self.after) if self.has_other_installer else old
+        old = self.before.installer.supplied_files()
+        new = self.after.installer.supplied_files() if self.has_other_installer else old
         result, first = {}, self.before.cluster_nodes[0]
         for node in self.after.nodes:
             # A file of the members that is given to all machines changes nothing if the members have it.
@@ -124,7 +119,7 @@ class Change:
         for path in self.paths:
             was, becomes = old.get(path, "none"), new.get(path, "none")
             lines.append(f"{path} differs" if was == becomes else f"{path}: {was} -> {becomes}")
-        supplied = defaultdict(dict, supplied_files(self.before))
+        supplied = defaultdict(dict, self.before.installer.supplied_files())
         lines += Reconfiguration(supplied, files=self.files).proposal()
         if self.settings and self.after.stack.runs_own_configuration:
             lines += reconfiguration(self.after).proposal()
@@ -160,7 +155,7 @@ def route_of(change: Change, load: Callable[[dict[str, Any]], Topology]) -> Rout
             budgets |= {match[1]: {"failover_budget": values.get(path)}} if match[1] in before.services else {}
         elif re.match(_INSTALLER, path):
             left_out += [] if _is_supplied_file(path) else [path]
-        elif only_describes(after, path) or path.startswith(tuple(f"guest.{name}" for name in guest)):
+        elif after.installer.only_describes(path) or path.startswith(tuple(f"guest.{name}" for name in guest)):
             continue
         elif is_configuration(path):
             settings[path] = values.get(path)
@@ -227,7 +222,7 @@ def _cluster_wide_settings(change: Change) -> Iterator[tuple[str, str | None]]:
     if not change.has_other_installer:
         return
     node = change.before.cluster_nodes[0]
-    old_files, new_files = supplied_files(change.before)[node], supplied_files(change.after)[node]
+    old_files, new_files = change.before.installer.supplied_files()[node], change.after.installer.supplied_files()[node]
     for product in configurations(change.before):
         old, new = product.stated(old_files), product.stated(new_files)
         for name in (name for name in old | new if old.get(name) != new.get(name)):

@@ -23,7 +23,6 @@ from fenceline.core.clock import HOST_CLOCK
 from fenceline.core.paths import confined, replace_file
 from fenceline.core.project import Project, current_project
 from fenceline.machines.drivers import repeatable_driver
-from fenceline.model.installation.described_settings import only_describes
 from fenceline.model.load import name_for_schedules
 from fenceline.model.stack_protocols import fields_for_timeout
 from fenceline.model.topology import Topology
@@ -101,7 +100,7 @@ def _worst_placement(topology: Topology, service: str) -> list[str]:
     if order[0] == nodes[0]:
         return []
     log_progress(f"{service} starts on {order[0]}, because the fencing of that node is delayed most")
-    if only_describes(topology, f"services.{service}.domain"):
+    if topology.installer.only_describes(f"services.{service}.domain"):
         return [f"variation.start_on.{service}={order[0]}"]
     return [f"services.{service}.domain.nodes={json.dumps(order)}", f"services.{service}.domain.ordered=true"]
 

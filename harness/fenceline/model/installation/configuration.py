@@ -17,8 +17,6 @@ if TYPE_CHECKING:
 Files = Mapping[str, str]
 #: Runs a shell command on a member, and returns its output.
 Shell = Callable[[str], str]
-#: The key of a Pacemaker cluster's CIB in ``Files``.
-CIB_FILE = "/var/lib/pacemaker/cib/cib.xml"
 
 
 @dataclass(frozen=True)

@@ -12,8 +12,6 @@ from collections.abc import Mapping
 from pathlib import Path
 from typing import Protocol, runtime_checkable
 
-from fenceline.model.topology import Topology
-
 #: The sections with the cluster's configuration. In them, a setting only describes unless a pattern below has it.
 _CONFIGURATION = r"stack|fencing|services|storage\.drbd|storage\.nfs|nodes\.[^.]+\.votes"
 _RESOURCE = r"services\.[^.]+\.group\.\d+"
@@ -48,22 +46,12 @@ def is_configuration(path: str) -> bool:
     return _is_below(path, [_CONFIGURATION]) and not _is_below(path, _ALWAYS_APPLIED)
 
 
-def only_describes(topology: Topology, path: str) -> bool:
-    """Return whether the installer of ``topology`` ignores the setting at ``path``."""
-    if not (topology.stack.runs_own_configuration and is_configuration(path)):
-        return False
-    if topology.stack.config_folder is None:
-        return True
-    own_names = {file.name for file in Path(topology.stack.config_folder).rglob("*")}
-    generated = topology.stack.generated_files if isinstance(topology.stack, GeneratesFiles) else {}
+def is_applied_with_files(stack: object, folder: Path, path: str) -> bool:
+    """Return whether Fenceline applies the setting at ``path`` around the user's own files in ``folder``."""
+    own_names = {file.name for file in folder.rglob("*")}
+    generated = stack.generated_files if isinstance(stack, GeneratesFiles) else {}
     applied = [pattern for name, pattern in generated.items() if name not in own_names]
-    return not _is_below(path, [*_APPLIED_WITH_FILES, *applied])
-
-
-def remedy(topology: Topology) -> str:
-    """Return how to try a change of the configuration of ``topology``, which runs the user's own."""
-    place = topology.provision.program if topology.provision else f"the files in {topology.stack.config_folder}"
-    return f"use the software's own name (config.PRODUCT...), --file or --command, or make the change in {place}"
+    return _is_below(path, [*_APPLIED_WITH_FILES, *applied])
 
 
 def _is_below(path: str, patterns: tuple[str, ...] | list[str]) -> bool:

@@ -21,10 +21,10 @@ from fenceline.core.cache import has_sizes
 from fenceline.core.distribution import DISTRIBUTION
 from fenceline.core.places import cache_dir
 from fenceline.model.guest import CLOUD_KEY_PREFIX
+from fenceline.model.installation.installed_topology import InstalledTopology
 from fenceline.model.installation.provision import OWN_CLIENT, Provision
 from fenceline.model.stack import default_stack
 from fenceline.model.strict import Strict
-from fenceline.model.topology import Topology
 
 RESULT = "result.json"
 _FORMAT = 6  # increase it when the layout of a result, or what discovery writes into it, changes
@@ -176,7 +176,7 @@ def _digest(data: object) -> str:
     return hashlib.sha256(json.dumps(data).encode()).hexdigest()[:16]
 
 
-def provision_key(blank: Topology) -> str:
+def provision_key(blank: InstalledTopology) -> str:
     """Return the hash of all that the disks of ``blank`` depend on. It does not depend on where the project is.
 
     Raises:

@@ -11,8 +11,6 @@ from typing import Any
 
 from fenceline.core.masking import mask
 from fenceline.model.installation.configuration import Command, Configuration, Files, HasConfiguration
-from fenceline.model.installation.described_settings import only_describes, remedy
-from fenceline.model.installation.supplied_files import supplied_files
 from fenceline.model.installation.variation_fields import OWN_NAMES
 from fenceline.model.saved_secrets import masked
 from fenceline.model.storage import storage_kinds_in
@@ -70,7 +68,7 @@ def reconfiguration(topology: Topology, installed: Mapping[str, Files] | None = 
         ValueError: If a setting would not reach the cluster. The message has the remedy.
         FencelineError: If one of the user's files cannot be read.
     """
-    result, products = Reconfiguration(installed or supplied_files(topology)), configurations(topology)
+    result, products = Reconfiguration(installed or topology.installer.supplied_files()), configurations(topology)
     for node, supplied in result.supplied.items():
         files = {**supplied, **topology.variation.files_of(node)}
         for product in products:
@@ -117,10 +115,13 @@ def _as_text(value: Any) -> str:
 
 def _require_other_effect(topology: Topology, path: str, products: list[Configuration]) -> None:
     if not path.startswith(f"{OWN_NAMES}."):
-        if only_describes(topology, path):
-            raise ValueError(f"it runs your own configuration, and {path} only describes it: {remedy(topology)}")
+        if topology.installer.only_describes(path):
+            raise ValueError(
+                f"it runs your own configuration, and {path} only describes it: use the software's own name "
+                f"(config.PRODUCT...), --file or --command, or make the change in {topology.installer.source}"
+            )
         return
-    files = supplied_files(topology)[topology.cluster_nodes[0]]
+    files = topology.installer.supplied_files()[topology.cluster_nodes[0]]
     if known := [full_path(product, "NAME") for product in products if product.stated(files)]:
         raise ValueError(f"{path} is no setting of its software: write {' or '.join(known)}")
     raise ValueError(f"{path} names a setting in your own files, and it has none: change a field of the topology")
@@ -130,7 +131,7 @@ def implied_description(topology: Topology) -> dict[str, Any]:
     """Return, by path, what the files and the software's own settings in the variation change in the description."""
     node = topology.cluster_nodes[0]
     implied: dict[str, Any] = {}
-    supplied = supplied_files(topology)[node]
+    supplied = topology.installer.supplied_files()[node]
     files = supplied | topology.variation.files_of(node)
     for product in configurations(topology):
         before, after = product.described(product.stated(supplied)), product.stated(files)

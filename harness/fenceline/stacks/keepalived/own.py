@@ -25,9 +25,7 @@ class OwnKeepalived(KeepalivedStack):
     _status_command = status.command(":")
 
     def seed_member(self, node: str, seed: SeedDisk) -> None:
-        """Add to ``seed`` the start of the applications and of keepalived, unless they start by themselves."""
-        if self.topology.stack.provisioned:
-            return
+        """Add to ``seed`` the start of the applications and of keepalived."""
         seed.setup.append(config.LOAD_IPVS)
         for name, service in self.topology.services.items():
             seed_daemon(seed, self.topology, name)

@@ -9,7 +9,8 @@ from xml.etree import ElementTree as ET
 
 from fenceline.model.addressing import ping_address
 from fenceline.model.installation import cib_changes as changes
-from fenceline.model.installation.configuration import CIB_FILE, Command, Configuration, Files, Shell
+from fenceline.model.installation.configuration import Command, Configuration, Files, Shell
+from fenceline.model.installation.installer import CIB_FILE
 from fenceline.model.units import format_duration
 from fenceline.stacks.pacemaker import ping, service_names
 from fenceline.stacks.pacemaker.cib_settings import CibSettings, agent_of, operations_of

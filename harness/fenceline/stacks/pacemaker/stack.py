@@ -83,17 +83,14 @@ class PacemakerStack(SessionStack):
         self._obstacles: dict[str, str] = {}
         self._version = crm_mon.CURRENT
 
-    def seed_member(self, node: str, seed: SeedDisk) -> None:
-        """Add to ``seed`` what makes ``node`` a cluster member that starts the stack at every boot."""
+    def seed_machine(self, node: str, seed: SeedDisk) -> None:
         if not self.topology.has_cloud_image(node):
             seed.add("/etc/systemd/system/corosync.service.d/fenceline.conf", _KNET_FIRST)
-        if self.topology.stack.provisioned:
-            return
-        custom_conf = (
-            own_files.read_file(self.topology, own_files.COROSYNC, self._bmc_password)
-            if settings_of(self.topology).config
-            else None
-        )
+
+    def seed_member(self, node: str, seed: SeedDisk) -> None:
+        """Add to ``seed`` what makes ``node`` a cluster member that starts the stack at every boot."""
+        self.seed_machine(node, seed)
+        custom_conf = own_files.read_file(self.topology, own_files.COROSYNC, self._bmc_password)
         conf = custom_conf or corosync_conf(self.topology)
         seed.add("/etc/corosync/corosync.conf", conf)
         seed.add("/etc/corosync/authkey", self._authkey, 0o400)
@@ -150,8 +147,6 @@ class PacemakerStack(SessionStack):
     def seed_helper(self, node: str, seed: SeedDisk) -> None:
         """Set up ``node`` for its role: a remote node, the quorum device server, or the host of the SBD disks."""
         topology = self.topology
-        if topology.stack.provisioned:
-            return
         if SBD in topology.fencing.devices and node == scsi_storage_kind().host(topology):
             sbd.seed_storage(topology, seed)
         if topology.nodes[node].role == "remote":
@@ -277,8 +272,6 @@ class PacemakerStack(SessionStack):
 
     def repair_by_hand(self) -> bool:
         """Run ``repair.sh`` from ``stack.config`` on every member. It prints something if it repaired anything."""
-        if not self.topology.stack.runs_own_configuration:
-            return False
         script = own_files.read_file(self.topology, own_files.REPAIR, self._bmc_password)
         if not script:
             return False

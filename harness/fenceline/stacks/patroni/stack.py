@@ -28,12 +28,13 @@ class PatroniStack(ReplicatingStack):
     name = "patroni"
     logs = (LOG,)
 
-    def seed_member(self, node: str, seed: SeedDisk) -> None:
-        """Add to ``seed`` what makes ``node`` a member that starts etcd and Patroni at every boot."""
+    def seed_machine(self, node: str, seed: SeedDisk) -> None:
         if not self.topology.has_cloud_image(node):
             seed.setup += watchdog.BOOT_COMMANDS
-        if self.topology.stack.provisioned:
-            return
+
+    def seed_member(self, node: str, seed: SeedDisk) -> None:
+        """Add to ``seed`` what makes ``node`` a member that starts etcd and Patroni at every boot."""
+        self.seed_machine(node, seed)
         seed.add("/etc/default/etcd", config.etcd_environment(self.topology, node))
         seed.add("/etc/patroni/config.yml", config.patroni_yml(self.topology, node))
         seed.first_boot += [
