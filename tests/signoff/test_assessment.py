@@ -11,7 +11,6 @@ from fenceline.core.errors import FencelineError
 from fenceline.scenario.cluster_provenance import OVERRIDES
 from fenceline.scenario.gates import Gate
 from fenceline.scenario.live_plan import note_skipped
-from fenceline.signoff.decision import decide
 from fenceline.signoff.subject import REQUIREMENTS
 from tests.judge.logs import Log, green
 from tests.signoff import helpers
@@ -95,13 +94,22 @@ def test_a_failed_experiment_or_an_earlier_configuration_does_not_count_against_
     assert report.accepted and "Refused as evidence: 2 runs" in report.first_page
 
 
-@pytest.mark.parametrize("place", ["reports/runs", "reports/acceptance-1/runs"])
+@pytest.mark.parametrize(
+    "place", ["reports/runs", "reports/acceptance-1/runs", "reports/compare-1/before", "reports/a"]
+)
 def test_a_later_pass_does_not_undo_a_failure(root, runs, place):
     subject = subject_of(root, "Cut")
     failed = save_run(subject, root / place, "Cut", failing(), "FAIL")
     save_run(subject, runs, "Cut")
     report = report_of(subject, runs)
     assert report.decision.exit_status == 1 and "in 1 of 2 runs" in report.text and failed.name in report.text
+
+
+def test_a_failure_of_the_changed_cluster_in_a_comparison_does_not_count(root, runs):
+    subject = subject_of(root, "Cut")
+    save_run(subject, root / "reports/compare-1/after", "Cut", failing(), "FAIL", varied_by=["--fenceline-set"])
+    save_run(subject, runs, "Cut")
+    assert report_of(subject, runs).accepted
 
 
 def test_a_failure_is_shown_after_its_scenario_was_made_easier(root, runs):
@@ -273,32 +281,3 @@ def test_a_command_before_the_fault_may_have_changed_the_cluster(root, runs, at_
     subject = subject_of(root, "Cut")
     save_run(subject, runs, "Cut", green().add(at_s, "scenario", "rs-01", "command", command="tune it", status=0))
     assert report_of(subject, runs).accepted is is_counted
-
-
-@pytest.mark.parametrize(("margin_s", "is_named"), [(0.3, True), (20.0, False)])
-def test_a_margin_that_the_phase_of_a_timer_could_use_up_is_named(root, runs, margin_s, is_named):
-    subject = subject_of(root, "Cut")
-    save_run(subject, runs, "Cut")
-    assessment = report_of(subject, runs).assessment
-    (run,) = assessment.runs
-    service = run.topology.services["web"]
-    object.__setattr__(service, "failover_budget", run.judgement.incidents[0].counted_s + margin_s)
-    assert any("worse moment" in text for text in decide(assessment).limits) is is_named
-
-
-@pytest.mark.xfail(strict=True, reason="only reports/runs and earlier acceptance reports are searched for failures")
-def test_a_failure_of_the_unchanged_cluster_in_a_comparison_prevents_the_acceptance(root, runs):
-    subject = subject_of(root, "Cut")
-    save_run(subject, root / "reports/compare-1/before", "Cut", failing(), verdict="FAIL")
-    save_run(subject, runs, "Cut")
-    assert not report_of(subject, runs).accepted
-
-
-@pytest.mark.xfail(strict=True, reason="no run tries the worst phase of the heartbeat; the first page only warns")
-def test_a_margin_that_the_phase_of_a_timer_could_use_up_prevents_the_acceptance(root, runs):
-    subject = subject_of(root, "Cut")
-    save_run(subject, runs, "Cut")
-    assessment = report_of(subject, runs).assessment
-    (run,) = assessment.runs
-    object.__setattr__(run.topology.services["web"], "failover_budget", run.judgement.incidents[0].counted_s + 0.3)
-    assert decide(assessment).exit_status != 0

@@ -74,6 +74,7 @@ class _Facts(BaseModel):
     forked: bool = False  # whether the run continued a template
     repetition: int = Field(1, ge=1)
     repeated: bool = False  # whether the test id ends with the number of the repetition
+    start_delay_s: float = 0.0  # see ``fenceline.scenario.heartbeat_phase``
     point_ns: int = 0  # when this run performed the action of a step "at every moment between ..."
     versions: dict[str, str | None] | None = None
     packages: dict[str, str] = {}  # in virtual time: the version of each package in the guests

@@ -27,6 +27,7 @@ from fenceline.scenario.anchors import Anchors
 from fenceline.scenario.cluster_provenance import OVERRIDES, cluster_fingerprint
 from fenceline.scenario.ending import heal_and_recover, reason_to_skip_recovery
 from fenceline.scenario.faults import ScenarioFaults
+from fenceline.scenario.heartbeat_phase import start_delay_s
 from fenceline.scenario.injection_points import SweepRange
 from fenceline.scenario.names import SECOND_TOPOLOGY
 from fenceline.scenario.pool import ClusterPool
@@ -134,6 +135,9 @@ class ScenarioContext:
         self._assign_roles(topology, service)
         clock = self._cluster.clock
         self.run.log.add(Ready(service=service, roles=self._roles, time_scale=clock.time_scale, clock=clock.name))
+        if delay_s := start_delay_s(topology, run.info.repetition):
+            run.note(start_delay_s=delay_s)
+            clock.sleep(delay_s)
         self.windows.restart()
 
     def _assign_roles(self, topology: Topology, service: str) -> None:

@@ -15,6 +15,7 @@ from fenceline.report.tables import failover_durations
 from fenceline.scenario.cluster_provenance import OVERRIDES
 from fenceline.scenario.live_plan import read_skipped
 from fenceline.signoff.evidence import Evidence, read_evidence
+from fenceline.signoff.margins import narrow_margin
 from fenceline.signoff.saved_runs import SavedRun, other_runs, runs_in, why_foreign, why_refused
 from fenceline.signoff.subject import Subject
 from fenceline.signoff.suite import LIVE, RUNS, PlannedScenario
@@ -48,6 +49,12 @@ class Outcome:
     def is_varied(self) -> bool:
         """Whether the scenario changes the cluster."""
         return _is_varied(self.scenario, self.runs)
+
+    @property
+    def lacks_phases(self) -> bool:
+        """Whether it is undecided only because its runs have not covered the phase of the heartbeat."""
+        margin = narrow_margin(self.runs)
+        return margin is not None and self.remark == str(margin)
 
     @property
     def has_passed_rehearsal(self) -> bool:
@@ -220,7 +227,10 @@ def _decide(scenario: PlannedScenario, runs: Sequence[Evidence]) -> tuple[Result
         return Result.UNDECIDED, f"only {len(required) - len(missing)} of its {len(required)} runs were made"
     if scenario.is_expected_to_fail:
         return Result.UNDECIDED, "it is marked as expected to fail, so a pass may be luck"
-    return _check_gates(scenario, [run for run in runs if run.verdict is Verdict.PASS])
+    result, remark = _check_gates(scenario, [run for run in runs if run.verdict is Verdict.PASS])
+    if result is Result.PASSED and (margin := narrow_margin(runs)):
+        return Result.UNDECIDED, str(margin)
+    return result, remark
 
 
 def _check_gates(scenario: PlannedScenario, runs: Sequence[Evidence]) -> tuple[Result, str]:

@@ -92,6 +92,8 @@ def _gaps(assessment: Assessment) -> Iterator[str]:
     total, runs = _count(len(assessment.outcomes), "scenario"), assessment.runs
     if undecided := assessment.having(Result.UNDECIDED):
         yield f"Not decided: {len(undecided)} of {total}: {_titles(undecided)}."
+    if narrow := [outcome for outcome in undecided if outcome.lacks_phases]:
+        yield f'In "{narrow[0].scenario.label}", {narrow[0].remark}: repeat it more often, with the tag @repeat(N).'
     if not_run := assessment.having(Result.NOT_RUN):
         yield f"Not run: {len(not_run)} of {total}: {_titles(not_run)}."
     if held_back := [outcome for outcome in not_run if outcome.remark == FAILED_IN_REHEARSAL]:
@@ -117,11 +119,6 @@ def _limits(assessment: Assessment) -> Iterator[str]:
     runs, topology = assessment.runs, assessment.subject.topology
     if excused := [each for each in assessment.outcomes if any(run.expected_outages for run in each.runs)]:
         yield f"An outage is expected, and is not counted against the RTO, in {_titles(excused)}."
-    if narrow := list(_narrow_margins(assessment)):
-        yield (
-            f"A fault at a worse moment of the cluster's timers may miss the RTO of {_listed(narrow)}, whose margin is "
-            "small. `fenceline tune` measures that."
-        )
     if not_live := assessment.having(Result.NOT_LIVE):
         yield f"Not run on the real cluster: {_titles(not_live)}."
     if varied := assessment.having(Result.VARIED):
@@ -137,16 +134,6 @@ def _limits(assessment: Assessment) -> Iterator[str]:
     for action, sentence in _MANUAL_STEPS.items():
         if nodes := {step.node for run in runs for step in run.manual_steps if step.action == action}:
             yield sentence.format(", ".join(sorted(nodes)))
-
-
-def _narrow_margins(assessment: Assessment) -> Iterator[str]:
-    """Yield the services that met their RTO by less than the interval of a heartbeat, a third of the timeout."""
-    for run in assessment.runs:
-        for incident in run.judgement.incidents if run.topology and run.verdict is Verdict.PASS else ():
-            assert run.topology is not None
-            margin_s = run.topology.services[incident.service].failover_budget - incident.counted_s
-            if incident.counted_s and margin_s < run.topology.stack.takeover_timeout_s / 3:
-                yield incident.service
 
 
 def _earlier_results(assessment: Assessment) -> Iterator[str]:

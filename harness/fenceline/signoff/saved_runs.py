@@ -3,7 +3,8 @@
 from __future__ import annotations
 
 import contextlib
-from collections.abc import Mapping
+import os
+from collections.abc import Iterator, Mapping
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
@@ -76,11 +77,30 @@ def _saved_run(folder: Path) -> SavedRun:
 
 
 def other_runs(root: Path, known: list[SavedRun]) -> list[SavedRun]:
-    """Return the runs that pytest and earlier acceptance runs left in the project in ``root``, except ``known``."""
-    reports, seen = root / "reports", {(run.name, run.facts.get("verdict_sha256")) for run in known}
-    folders = filter(Path.is_dir, (reports / RUNS, *sorted(reports.glob("acceptance-*"))))
-    runs = [run for folder in folders for run in runs_in(folder)]
-    return [run for run in runs if (run.name, run.facts.get("verdict_sha256")) not in seen]
+    """Return the runs below reports/ of the project in ``root``, whichever command made them, except ``known``."""
+    reports = root / "reports"
+    # The walk follows no link, but these folders may be links to another disk.
+    usual = filter(Path.is_dir, (reports / RUNS, *sorted(reports.glob("acceptance-*"))))
+    found = [run for folder in usual for run in runs_in(folder)]
+    listed = {run.folder for run in found}
+    found += [_saved_run(folder) for folder in _run_folders_below(reports) if folder not in listed]
+    runs = {_identity(run): run for run in reversed(found)}
+    for run in known:
+        runs.pop(_identity(run), None)
+    return list(runs.values())
+
+
+def _identity(run: SavedRun) -> tuple[str, str | None]:
+    """Return what a run shares with its copies."""
+    return run.name, run.facts.get("verdict_sha256")
+
+
+def _run_folders_below(top: Path) -> Iterator[Path]:
+    for folder, children, _ in os.walk(top):
+        children.sort()
+        if is_run(Path(folder)):
+            children.clear()
+            yield Path(folder)
 
 
 def why_foreign(run: SavedRun, subject: Subject) -> str:

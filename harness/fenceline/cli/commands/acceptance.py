@@ -184,4 +184,23 @@ def _rehearse(subject: Subject, args: argparse.Namespace, selection: list[str]) 
             retry_with_changes(subject.root, subject.adoption, folder, options, tools)
     except FencelineError as error:  # The report is still worth having.
         log_progress(error.message)
+    _cover_phases(subject, folder, [*options, *selection])
     return folder
+
+
+def _cover_phases(subject: Subject, folder: Path, options: Sequence[str]) -> None:
+    """Repeat the scenarios whose margin the phase of the heartbeat could use up, unless something has failed."""
+    from fenceline.core.terminal import one_line
+    from fenceline.signoff.assessment import Result, assess
+    from fenceline.signoff.margins import FURTHER_RUNS
+    from fenceline.signoff.suite import RUNS, run_scenarios
+
+    for count in FURTHER_RUNS:
+        assessment = assess(subject, folder)
+        narrow = [outcome for outcome in assessment.outcomes if outcome.lacks_phases]
+        if assessment.having(Result.FAILED) or not narrow:
+            return
+        for outcome in narrow:
+            log_progress(one_line(f'repeating "{outcome.scenario.label}" {count} times: {outcome.remark}'))
+        repeated = [*options, f"--fenceline-repeat={count}", "--maxfail=1"]
+        run_scenarios(subject.root, [outcome.scenario for outcome in narrow], folder / RUNS, repeated)
