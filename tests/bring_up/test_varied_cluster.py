@@ -49,6 +49,11 @@ def test_a_command_must_succeed_change_something_and_not_mislead_the_judge(comma
         VariedCluster(Members(f'variation.commands=["{command}"]')).apply()
 
 
+def test_the_message_about_a_command_leaves_out_its_arguments():
+    with pytest.raises(FaultError, match=r"`true \.\.\.` changed no setting"):
+        VariedCluster(Members('variation.commands=["true Nw9Secr7"]')).apply()
+
+
 @pytest.mark.parametrize("settings", [["/etc/conf.d/a=b"], ["/opt/check=b", "/etc/conf.d/a=run /opt/check"]])
 def test_a_new_file_counts_if_something_may_read_it(settings):
     varied = VariedCluster(Members(*settings))

@@ -12,6 +12,7 @@ from fenceline.cluster.cluster import Cluster
 from fenceline.core.errors import CommandFailed, FaultError, FencelineError
 from fenceline.model.installation.configuration import Command
 from fenceline.model.installation.reconfiguration import configurations, full_path
+from fenceline.model.saved_secrets import masked_command
 
 NO_EFFECT = "the variation had no effect"
 _COMMAND_TIMEOUT_S, _READ_TIMEOUT_S, _EFFECT_TIMEOUT_S = 600.0, 30.0, 60.0
@@ -63,7 +64,9 @@ class MemberChanges:
         try:
             self._cluster.session(node).run(script, within=_COMMAND_TIMEOUT_S)
         except CommandFailed as error:
-            raise FaultError(f"{NO_EFFECT}: `{name}` failed on {node}: {error.detail or error.message}") from error
+            reason = error.detail or f"exit status {error.returncode}"
+            # ``error`` quotes the script, which may have a password.
+            raise FaultError(f"{NO_EFFECT}: `{name}` failed on {node}: {reason}") from None
 
     def run_with_effect(self, script: str, nodes: tuple[str, ...]) -> None:
         """Run the user's ``script`` on each of ``nodes``. Raise FaultError if it fails, or changes nothing."""
@@ -72,12 +75,13 @@ class MemberChanges:
             running = [self._cluster.session(node).run(_PRINT_STATE, within=120).out for node in nodes]
             return self.read(with_files=False), running
 
+        name = masked_command(script)
         before = state()
         for node in nodes:
-            self._run(node, script, script)
+            self._run(node, script, name)
         if state() == before:
             raise FaultError(
-                f"{NO_EFFECT}: `{script}` changed no setting that the cluster reports, no running unit, mount, kernel "
+                f"{NO_EFFECT}: `{name}` changed no setting that the cluster reports, no running unit, mount, kernel "
                 "parameter or network rule. If it edits a file, add `&& systemctl reload UNIT`, or use --file"
             )
 

@@ -11,6 +11,7 @@ from fenceline.bring_up.upgrade_plan import UpgradePlan
 from fenceline.cluster.cluster import Cluster
 from fenceline.core.errors import FaultError
 from fenceline.faults.manual_actions import manual_action
+from fenceline.model.saved_secrets import masked_command
 
 _FOLDER = "/var/lib/fenceline/upgrade"
 _CHUNK_BYTES = 2**18
@@ -106,7 +107,7 @@ class Rollout:
             raise FaultError(f"{path} on {node} was replaced or hidden while the node booted")
         if node in plan.members:
             for script in plan.variation.member_commands:
-                with manual_action(self._cluster.log, self._topology, node, script):
+                with manual_action(self._cluster.log, self._topology, node, masked_command(script)):
                     self._members.run_with_effect(script, (node,))
         if plan.in_files.get(node):
             self._members.wait_for({node: plan.in_files[node]})

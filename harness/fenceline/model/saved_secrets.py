@@ -35,6 +35,9 @@ _PASSWORD_KEY = re.compile(r"(?i)password|passwd|passphrase|secret")
 _WORD = re.compile(r"[\w.:/+-]*")
 #: Fenceline fills in a value such as ``@bmc-password@``. A client's request is valid only with its ``@record@``.
 _PLACEHOLDER, _RECORD = re.compile(r"@[a-z-]+@"), "@record@"
+#: The lists of shell commands in a variation, and the program with which such a command begins.
+_COMMANDS = (("variation", "commands"), ("variation", "member_commands"))
+_PROGRAM = re.compile(r"\s*([\w./-]+)(\s|\Z)")
 #: Stands for a hidden secret. A URL may contain these characters.
 _MARK = re.compile(r"~secret-\d+~")
 
@@ -80,6 +83,13 @@ def masked_setting(setting: str) -> str:
     for key in reversed(["files", path] if re.match(r"([^/]+:)?/", path) else path.lstrip("-").split(".")):
         data = {key: data}
     return setting if masked(data) == data else f"{option}{path}=..."
+
+
+def masked_command(command: str) -> str:
+    """Return only the program of a variation's ``command``. It may set a new password, which nothing can recognise."""
+    if (program := _PROGRAM.match(command)) is None:
+        return "..."
+    return command if program[1] == command.strip() else f"{program[1]} ..."
 
 
 def hide(data: T, folder: Path, secrets: KnownSecrets | None = None, private: Path | None = None) -> T:
@@ -153,6 +163,8 @@ def _without_secrets(data: T, secrets: KnownSecrets, replacement: Callable[[Any,
 
 
 def _masked_text(path: _Path, text: str, secrets: KnownSecrets) -> str:
+    if path[-3:-1] in _COMMANDS:
+        return masked_command(text)
     return _RECORD.join(secrets.remove_from_file(part, _file_name(path)) for part in text.split(_RECORD))
 
 

@@ -14,14 +14,13 @@ from fenceline.bring_up.builder import Secrets
 from fenceline.bring_up.member_changes import is_same_value
 from fenceline.bring_up.upgrade_plan import UpgradePlan, stated_settings, upgrade_plan
 from fenceline.core.errors import FencelineError
-from fenceline.core.masking import mask
 from fenceline.model.host_access import host_paths
 from fenceline.model.installation.described_settings import is_configuration
 from fenceline.model.installation.installer import CIB_FILE
 from fenceline.model.installation.provision_cache import file_hashes, tree_hash
 from fenceline.model.installation.reconfiguration import Reconfiguration, configurations, full_path, reconfiguration
 from fenceline.model.load import TopologyError
-from fenceline.model.saved_secrets import masked
+from fenceline.model.saved_secrets import masked, masked_command
 from fenceline.model.setting_paths import leaves
 from fenceline.model.topology import Topology
 from fenceline.report.changes import flat_settings
@@ -123,8 +122,8 @@ class Change:
         lines += Reconfiguration(supplied, files=self.files).proposal()
         if self.settings and self.after.stack.runs_own_configuration:
             lines += reconfiguration(self.after).proposal()
-        lines += [mask(f"on every member: {command}") for command in self.commands("member_commands")]
-        return lines + [mask(f"on one member: {command}") for command in self.commands("commands")]
+        lines += [f"on every member: {masked_command(command)}" for command in self.commands("member_commands")]
+        return lines + [f"on one member: {masked_command(command)}" for command in self.commands("commands")]
 
 
 @dataclass
