@@ -11,7 +11,7 @@ from fenceline.chaos.experiment import settings_diff
 from fenceline.config.source.tools import find_tools
 from fenceline.model.installation.reconfiguration import configurations, reconfiguration
 from fenceline.model.load import TOPOLOGY_DIR, TopologyError, load_with_overrides
-from fenceline.model.saved_secrets import masked
+from fenceline.model.saved_secrets import hide, masked, reveal
 from fenceline.model.setting_paths import merged
 from fenceline.model.variation import varied_changes
 from fenceline.stacks.pacemaker.cib_settings import CibSettings
@@ -262,7 +262,48 @@ def test_keepalived_does_not_report_a_keyword_that_it_ignores_or_a_file_that_it_
     assert list(filter(product.is_only_in_file, read)) == ["vrrp_instance.a.nopreempt"]
 
 
-@pytest.mark.xfail(strict=True, reason="a command is saved as it is, apart from the passwords that are known")
-def test_a_new_password_in_a_command_is_not_saved(own):
-    topology = keepalived(own, 'variation.commands=["sed -i s/hush1234/Nw9Secr7/ /etc/keepalived/keepalived.conf"]')
-    assert "Nw9Secr7" not in str(masked(topology.model_dump(mode="json"), topology_secrets(topology)))
+@pytest.mark.parametrize("kind", ["commands", "member_commands"])
+@pytest.mark.parametrize("command", ["sed -i s/hush1234/Nw9Secr7/ /etc/keepalived/keepalived.conf", "A=Nw9Secr7 set"])
+def test_a_new_password_in_a_command_is_saved_only_for_its_owner(own, tmp_path, monkeypatch, kind, command):
+    monkeypatch.setenv("XDG_STATE_HOME", str(tmp_path / "state"))
+    setting = f"variation.{kind}={json.dumps([command])}"
+    topology = keepalived(own, setting)
+    (run := tmp_path / "run").mkdir()
+    for data in (
+        topology.model_dump(mode="json"),
+        {"variation": [setting]},
+        {"upgrade": {"variation": {kind: [command]}}},
+    ):
+        saved = hide(data, run, topology_secrets(topology))
+        assert "Nw9Secr7" not in str([saved, masked(data)])
+        assert reveal(saved, run) == data
+
+
+def heartbeat(own, *settings):
+    ha_cf = "keepalive 2\n#deadtime 9\ndeadtime\t30  # as ever\nwarntime 10\nnode a b\n"
+    return own("web-nfs-heartbeat", {"files/etc/ha.d/ha.cf": ha_cf}, *settings)
+
+
+def test_heartbeat_s_timeouts_change_their_lines_of_ha_cf(own):
+    topology = heartbeat(own, "stack.deadtime=4500ms", "stack.initdead=20s", "config.heartbeat.warntime=")
+    assert changed_lines(topology) == [
+        "+initdead 20",
+        "-deadtime\t30  # as ever",
+        "-warntime 10",
+        "+deadtime\t4500ms  # as ever",
+    ]
+    assert (topology.stack.deadtime, topology.stack.warntime) == (4.5, None)
+    assert heartbeat(own, "config.heartbeat.deadtime=50").stack.deadtime == 50
+
+
+@pytest.mark.parametrize(
+    ("setting", "problem"), [("config.heartbeat.node=c", "--file"), ("config.heartbeat.deadtime=soon", "is no time")]
+)
+def test_heartbeat_refuses_what_it_could_not_read_back(own, setting, problem):
+    with pytest.raises(TopologyError, match=problem):
+        heartbeat(own, setting)
+
+
+def test_heartbeat_reports_what_it_has_loaded_and_not_what_its_file_says(own):
+    (product,) = configurations(heartbeat(own))
+    assert product.read(lambda script: "deadtime 5\n" if script.startswith("cat") else "30\n") == {"deadtime": "30"}

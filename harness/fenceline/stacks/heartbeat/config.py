@@ -18,6 +18,8 @@ from fenceline.storage.mounting import mount_of
 LOG, DEBUG_LOG = "/var/log/ha-log", "/var/log/ha-debug"
 OCF_CONF = "/etc/ha.d/conf/OCF/{agent}/{instance}"
 IPFAIL = "/usr/libexec/heartbeat/ipfail"
+#: The directives of ha.cf that are times. The topology has the same names for them.
+TIMEOUTS = ("keepalive", "warntime", "deadtime", "initdead", "deadping")
 
 
 def ha_cf(topology: Topology, node: str, bmc_password: str) -> str:
@@ -28,9 +30,9 @@ def ha_cf(topology: Topology, node: str, bmc_password: str) -> str:
         f"debugfile {DEBUG_LOG}",
         "logfacility none",
     ]
-    for name in ("keepalive", "warntime", "deadtime", "initdead", "deadping"):
+    for name in TIMEOUTS:
         if (seconds := getattr(stack, name)) is not None:
-            lines.append(f"{name} {_format_time(seconds)}")
+            lines.append(f"{name} {format_time(seconds)}")
     lines.append(f"udpport {stack.udpport}")
     for network in topology.networks_with("heartbeat"):
         interface = device(topology, node, network)
@@ -124,6 +126,6 @@ def ocf_conf(resource: Daemon | AgentResource, parameters: Mapping[str, str]) ->
     return resource.agent.rpartition(":")[2], "\n".join(lines) + "\n"
 
 
-def _format_time(seconds: float) -> str:
+def format_time(seconds: float) -> str:
     """Format a time for ha.cf: whole seconds, or milliseconds with the unit."""
     return f"{seconds:.0f}" if seconds == int(seconds) else f"{seconds * 1000:.0f}ms"

@@ -10,6 +10,7 @@ from fenceline.model.topology_view import TopologyView
 from fenceline.stacks.heartbeat.settings import HeartbeatSettings
 
 if TYPE_CHECKING:
+    from fenceline.model.installation.configuration import Configuration
     from fenceline.model.topology import Topology
 
 
@@ -20,6 +21,11 @@ class Heartbeat(HeartbeatSettings):
         from fenceline.stacks.heartbeat.validation import problems
 
         return problems(cast("Topology", topology))
+
+    def configurations(self, topology: Topology) -> list[Configuration]:
+        from fenceline.stacks.heartbeat.configuration import HeartbeatConfiguration
+
+        return [HeartbeatConfiguration(topology)]
 
     def diagnosis(self, failure: Any) -> Any:
         from fenceline.stacks.heartbeat.diagnosis import HeartbeatDiagnosis
