@@ -68,6 +68,7 @@ _HOST_CHECKS = {
     "a cloud image": ".venv/bin/pytest release/test_provision.py -k stand_in",
     "KVM on Debian 13": "script/check-kvm-host",
     "the contract of the live faults": ".venv/bin/python -m benchmarks.attach.contract",
+    "every feature on every kind of cluster": ".venv/bin/python -m benchmarks.feature_matrix",
     "the wheel on Debian 12, as root": _WHEEL,
     "the wheel on Debian 12, as an ordinary user": _AS_USER + _WHEEL,
     "the wheel on Debian 13, as root": f"script/bare trixie sh -c 'script/bootstrap && {_WHEEL}'",

@@ -33,6 +33,13 @@ def run(*command: str | Path, cwd: Path | None = None, timeout_s: float = _TIMEO
     return result.stdout
 
 
+def product_commit() -> str:
+    """Return the commit, with "+" if the product has uncommitted changes."""
+    root = Path(__file__).parents[2]
+    is_changed = bool(run("git", "status", "--porcelain", "harness", cwd=root))
+    return run("git", "rev-parse", "--short", "HEAD", cwd=root).strip() + "+" * is_changed
+
+
 class Site:
     """The cluster ``name`` with ``topology``. Its run and the controller's project are in ``folder``."""
 

@@ -21,16 +21,9 @@ from tempfile import TemporaryDirectory
 from benchmarks.attach.contract.check import Contract
 from benchmarks.attach.contract.results import Result, has_passed, save_results
 from benchmarks.attach.contract.rounds import CLUSTERS, ROUNDS, Round
-from benchmarks.attach.site import run, running_site
+from benchmarks.attach.site import product_commit, running_site
 from benchmarks.attach.verdicts import attach_as_user_would
 from fenceline.core.progress import Progress
-
-
-def _product_commit() -> str:
-    """Return the commit, with "+" if the product has uncommitted changes."""
-    root = Path(__file__).parents[3]
-    is_changed = bool(run("git", "status", "--porcelain", "harness", cwd=root))
-    return run("git", "rev-parse", "--short", "HEAD", cwd=root).strip() + "+" * is_changed
 
 
 def run_rounds(rounds: Sequence[Round], folder: Path, commit: str) -> Iterator[list[Result]]:
@@ -68,7 +61,7 @@ def main() -> int:
     rounds = [each for each in ROUNDS if not args.names or {each.cluster, *each.names} & set(args.names)]
     if args.resume:
         rounds = [each for each in rounds if not all(has_passed(each.cluster, fault) for fault in each.faults)]
-    commit, verdicts = _product_commit() if args.record else "", set()
+    commit, verdicts = product_commit() if args.record else "", set()
     with TemporaryDirectory() as folder:
         for results in run_rounds(rounds, (args.keep or Path(folder)).absolute(), commit):
             verdicts |= {result.verdict for result in results}
