@@ -6,10 +6,12 @@ Feature: Degraded networks
     When the packets of the standby on the heartbeat network are 40 ms late, give or take 5 ms
     And all faults are healed
     And 20 % of the packets of the standby on the heartbeat network are duplicated
+    And 1 second passes
     And all faults are healed
     And 30 % of the packets of the active node on the heartbeat network are reordered
     And all faults are healed
     And 5 % of the packets of the active node on the heartbeat network are corrupted
+    And 1 second passes
     And all faults are healed
     Then nobody is fenced for 2 seconds
     And "web" stays on the active node for 1 second

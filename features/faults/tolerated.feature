@@ -12,6 +12,7 @@ Feature: Minor faults
     And all faults are healed
     # On the heartbeat network, this loss would sometimes cause a token timeout.
     And 10 % of the packets of the standby on the service network are lost, 3 in a row
+    And 5 seconds pass
     And all faults are healed
     And the packets of the standby on the heartbeat network are held, and delivered every 200 ms
     And all faults are healed

@@ -9,6 +9,9 @@ from itertools import pairwise
 _SEQUENCE = re.compile(r"icmp_seq=(\d+)")
 _TOTALS = re.compile(r"(\d+) packets transmitted, (\d+) received")
 _TIMES = re.compile(r"= [\d.]+/([\d.]+)/[\d.]+/([\d.]+) ms")  # avg and mdev of "rtt min/avg/max/mdev = ..."
+#: The interval that sends each ping as soon as the last is answered, or 10 ms after a lost one. With any other interval
+#: up to 10 ms, iputils spins between a reply and the next ping, which loads the node and is slow to simulate.
+BACK_TO_BACK = 0.0
 
 
 @dataclass(frozen=True, slots=True)

@@ -35,3 +35,19 @@ def test_ping_request_passes_through_netem(tmp_path, at_port, sender, destinatio
 @pytest.mark.parametrize(("percent", "pings"), [(20, 200), (0.5, 1000), (0.01, 2000)])
 def test_small_percentage_uses_more_pings(percent, pings):
     assert make_fault("packet-damage", node="rs-01", network="heartbeat", percent=percent)._ping_settings[0] == pings
+
+
+@pytest.mark.parametrize(
+    ("name", "parameters", "is_spaced"),
+    [
+        ("packet-loss-bursts", {}, False),
+        ("packet-damage", {"how": "corrupted"}, False),
+        ("packet-damage", {"how": "duplicated"}, False),
+        ("packet-damage", {"how": "reordered"}, True),
+        ("packet-delay", {}, True),
+    ],
+)
+def test_pings_are_spaced_only_if_their_times_matter(name, parameters, is_spaced):
+    """Between spaced pings that are answered at once, iputils spins."""
+    _, interval_s = make_fault(name, node="rs-01", network="heartbeat", **parameters)._ping_settings
+    assert (interval_s > 0) is is_spaced

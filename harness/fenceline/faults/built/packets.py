@@ -12,14 +12,13 @@ from fenceline.faults.boot import has_kernel
 from fenceline.faults.cluster_handle import ClusterHandle
 from fenceline.faults.network.bridge_rule import BridgeRule
 from fenceline.faults.network.sampling_error import min_sample_size, tolerance_percent
-from fenceline.guest.ping import parse_ping, ping_command
+from fenceline.guest.ping import BACK_TO_BACK, parse_ping, ping_command
 from fenceline.machines.network.packets import Drop, Packets
 from fenceline.model.addressing import address
 
 _MIN_PACKETS = 60  # the smallest sample from which a loss rate is measured
 _COUNT_TIMEOUT_S = 20.0  # the longest time for counting packets
 _LISTEN_S = 2.0  # after this time, extra traffic is generated if there is too little
-_PING_INTERVAL_S = 0.002  # the shortest interval that iputils allows without flood mode
 _ARP_TIMEOUT_S = 0.5
 
 
@@ -106,7 +105,7 @@ class DroppedPackets(SwitchRules):
         running = running_in(cluster, self.network)
         if len(running) > 1:
             command = ping_command(
-                str(address(cluster.topology, running[1], self.network)), self._min_packets, _PING_INTERVAL_S
+                str(address(cluster.topology, running[1], self.network)), self._min_packets, BACK_TO_BACK
             )
             with contextlib.suppress(MachineError):  # the existing traffic is still counted
                 cluster.session(running[0]).run(command, within=_COUNT_TIMEOUT_S, check=False)

@@ -18,7 +18,7 @@ from fenceline.faults.network.sampling_error import SIGMAS, min_sample_size, tol
 from fenceline.faults.network.traffic import NodeTraffic
 from fenceline.faults.parameters import Choice, Number, Percent, Seconds
 from fenceline.faults.step_text import StepText
-from fenceline.guest.ping import Ping, parse_ping, ping_command
+from fenceline.guest.ping import BACK_TO_BACK, Ping, parse_ping, ping_command
 from fenceline.impacts import packet_impacts
 from fenceline.machines.network.packets import Shaping
 from fenceline.model.addressing import address
@@ -45,6 +45,7 @@ class _Netem(NodeTraffic):
     """Base class of faults that put netem on a node's interface or on its switch port."""
 
     needs: ClassVar[tuple[str, ...]] = ("program tc", "netem")
+    _ping_options: ClassVar[tuple[str, ...]] = ()
 
     def _shaping(self) -> Shaping:
         """Return the netem settings."""
@@ -78,8 +79,9 @@ class _Netem(NodeTraffic):
             source, destination = destination, source
         count, interval_s = self._ping_settings
         command = ping_command(str(address(cluster.topology, destination, self.network)), count, interval_s)
+        command += self._ping_options
         try:
-            timeout_s = 30 + 2 * count * interval_s
+            timeout_s = 30 + 2 * count * (interval_s or _PING_INTERVAL_S)
             ping = parse_ping(cluster.session(source).run(command, within=timeout_s, check=False).out)
         except ValueError as error:
             raise FaultError(f"not confirmed: {error}") from error
@@ -155,7 +157,7 @@ class _NetemPercent(_Netem):
 
     @property
     def _ping_settings(self) -> tuple[int, float]:
-        return min(_MAX_PINGS, max(_PINGS, min_sample_size(self.percent))), _PING_INTERVAL_S
+        return min(_MAX_PINGS, max(_PINGS, min_sample_size(self.percent))), BACK_TO_BACK
 
     def _matches_percent(self, affected: int, total: int) -> bool:
         """Return whether ``affected`` out of ``total`` packets is ``percent``, within the sampling error."""
@@ -203,6 +205,11 @@ class PacketDamage(_NetemPercent):
             "reordered": Shaping(delay=_REORDER_DELAY_S, reordered=self.percent),
         }[self.how]
 
+    @property
+    def _ping_settings(self) -> tuple[int, float]:
+        count, interval_s = super()._ping_settings
+        return count, _PING_INTERVAL_S if self.how == "reordered" else interval_s  # it must have pings to overtake
+
     def _evidence_in(self, ping: Ping) -> dict[str, Any] | None:
         if self.how == "reordered":
             return {"reordered": ping.reordered} if ping.reordered else None
@@ -223,6 +230,8 @@ class PacketLossBursts(_NetemPercent):
     burst: Annotated[float, Number(1, 20, "packets"), "average length of a burst"] = 5.0
     name: ClassVar[str] = "packet-loss-bursts"
     samples: ClassVar[tuple[str, ...]] = ("node={active} network={heartbeat-net} percent=2 burst=5",)
+    # So many pings may be unanswered. If ping paused at each loss, other traffic would take the rest of the burst.
+    _ping_options: ClassVar[tuple[str, ...]] = ("-l", "32")
     inject_steps: ClassVar[tuple[StepText, ...]] = (
         StepText("<percent> % of the packets of <node> on the <network> are lost, <burst> in a row"),
         # With this mean length of a burst, each packet is lost independently of the one before.
@@ -253,7 +262,7 @@ class PacketLossBursts(_NetemPercent):
 
     @property
     def _ping_settings(self) -> tuple[int, float]:
-        return 1000, _PING_INTERVAL_S
+        return 1000, BACK_TO_BACK
 
     def _evidence_in(self, ping: Ping) -> dict[str, Any] | None:
         lost = ping.sent - ping.received
