@@ -730,6 +730,20 @@ def test_a_director_may_release_the_address_if_its_own_cable_is_cut_too(pulled, 
     assert result.verdict is verdict, result.reason
 
 
+@pytest.mark.xfail(
+    strict=True, raises=AssertionError, reason="the fault stops the software twice, and only one move is put down to it"
+)
+def test_an_interrupted_start_moves_a_preempting_directors_address_twice():
+    log = directors(failback=True)
+    begin = {"fault": "start-interrupted", "targets": ["lb1"], "params": {"node": "lb1", "after": 7.0}}
+    log.add(10, "fault", None, "fault.begin", id=1, impact={"left": ["lb1"]}, **begin)
+    for t, former, successor in ((10.01, "lb1", "lb2"), (11.7, "lb2", "lb1"), (18.06, "lb1", "lb2")):
+        vrrp(vrrp(log, t, former, False), t + 0.05, successor)
+    log.add(18.05, "fault", None, "fault.injected", id=1).add(19, "fault", None, "fault.confirmed", id=1, evidence={})
+    result = end_and_check(log)
+    assert result.verdict is PASS, result.reason
+
+
 def test_the_reason_names_an_interruption_without_a_cause():
     back = end_and_check(moved(failed_over(), 22, B, A))
     for fragment in (
