@@ -112,7 +112,7 @@ class AttachedCluster(Cluster):
             NodeFilter(self.nodes, settings, topology),
             NodeShaper(self.nodes, settings),
         )
-        self.append_client = AppendClient(ControllerNetwork(), topology, log, self._loop)  # no service takes writes
+        self.append_client = AppendClient(ControllerNetwork(), topology, log, self._loop, cluster=self)
         self.routed_client = LiveClient(topology, settings.model_copy(update={"services": {}}), log, self._loop)
         self.client = LiveClient(topology, settings, log, self._loop)
         self._starter, self._rejoiner = StackStarter(self.nodes, log), Rejoiner(self.nodes, topology, settings, log)
@@ -284,6 +284,16 @@ class AttachedCluster(Cluster):
         self._starter.start()
         self._undo.callback(self._starter.stop)
         self._undo.callback(stop_workers, self)  # or one might inject its fault again after the agent has undone it
+
+    def start_writing(self) -> None:
+        """Write the services' records, until ``down``. Call it once the agents report a healthy cluster.
+
+        Raises:
+            ClusterError: If those of earlier runs cannot be read.
+        """
+        self.append_client.continue_numbering()
+        self.append_client.start()
+        self._undo.callback(self.append_client.stop)
 
     def _release_agents(self) -> None:
         """End all leases before waiting for any agent, whose scripts may need the other members for quorum."""

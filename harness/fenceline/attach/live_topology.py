@@ -3,10 +3,12 @@
 from __future__ import annotations
 
 import json
+from collections.abc import Iterator
 from typing import Any
 
 from fenceline.attach.settings import FILE, AttachedService, AttachError, AttachSettings
 from fenceline.judge.timeline.resources import serves_clients
+from fenceline.model.declared_daemons import AgentResource
 from fenceline.model.fencing import SCSI
 from fenceline.model.load import parse_topology
 from fenceline.model.topology import Topology
@@ -53,7 +55,20 @@ def live_topology(copy: Topology, settings: AttachSettings) -> Topology:
     if "cloned_ports" in raw["stack"]:
         raw["stack"]["expected_down"] = []  # the attached stack counts the instances that are stopped at the start
         raw["stack"]["cloned_ports"] = [each.port for each in settings.services.values() if each.on_every_member]
-    return parse_topology(raw, FILE)
+    topology = parse_topology(raw, FILE)
+    for problem in _records_problems(topology):
+        raise AttachError(f"{FILE}: {problem}")
+    return topology
+
+
+def _records_problems(topology: Topology) -> Iterator[str]:
+    """Yield why the records of a service cannot be written."""
+    for name, service in topology.services.items():
+        if isinstance(service.daemon, AgentResource) and service.records:
+            if service.active == "all":
+                yield f"services.{name}.records: the service is active on all nodes: remove them"
+            for marker in service.daemon.unknown_markers:
+                yield f"services.{name}.records: there is no @{marker}@; there are @record@, @address@ and @port@"
 
 
 def needs_probe(copy: Topology, name: str) -> bool:
@@ -86,6 +101,7 @@ def _group(copy: Topology, group: list[dict[str, Any]], name: str, service: Atta
             "port": service.port,
             "process": service.process,
             "writable": False,
+            "records": service.records and service.records.model_dump(mode="json"),
         }
         result.insert(position, application)
     return result

@@ -8,6 +8,7 @@ from typing import Annotated, Literal
 from pydantic import Field, IPvAnyAddress, ValidationError, model_validator
 
 from fenceline.core.errors import FencelineError
+from fenceline.model.declared_daemons import Records
 from fenceline.model.documents import errors_text, read_mapping
 from fenceline.model.guarantees import DATABASE_PROTOCOLS
 from fenceline.model.named_files import is_yaml
@@ -107,6 +108,11 @@ class AttachedService(Strict):
         None, description="the name of the process that listens there"
     )
     agent: Word | None = Field(None, description="the application's resource agent, such as ocf:heartbeat:nginx")
+    records: Records | None = Field(
+        None,
+        description="how a client writes records to the real service, and reads them back, as in a topology; requests "
+        "come from the controller, and commands run as root on the node with the VIP; the records are not deleted",
+    )
     on_every_member: bool = Field(False, description="the port is open on the standby too")
     rejoin: SingleLine | None = Field(
         None,
@@ -121,6 +127,8 @@ class AttachedService(Strict):
             raise ValueError("it has both probe and probe_command: remove one")
         if self.process and not self.port:
             raise ValueError("a process is recognized by its port: add port")
+        if self.records and not (self.port and self.addresses):
+            raise ValueError("records are written to the VIP and port of the application: add addresses and port")
         return self
 
     @property
@@ -157,6 +165,8 @@ class AttachSettings(Strict):
                 raise ValueError(
                     f"services.{name}.probe: a probe_host speaks only HTTP: use probe_command with a client"
                 )
+            if self.probe_host and service.records and (service.records.write.http or service.records.read.http):
+                raise ValueError(f"services.{name}.records: a probe_host sends no records: use commands")
         return self
 
 

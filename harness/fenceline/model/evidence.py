@@ -15,7 +15,7 @@ class Evidence(Enum):
     ARP = "nothing watches the nodes' ARP announcements"
     FENCE_DEVICES = "nothing watches the fence devices"
     ROUTED_CLIENT = "there is only one client"
-    CLIENT_WRITES = "no client writes to an attached cluster"
+    CLIENT_WRITES = "no client writes, because attach.yaml has no records"
     CLIENT_LOCKS = "no client locks a file"
 
 
@@ -24,5 +24,8 @@ def available_evidence(topology: Topology) -> frozenset[Evidence]:
     if not topology.attached:
         return frozenset(Evidence)
     kinds = storage_kinds_in(topology)
-    nodes_report_roles = kinds and all(kind.promotes for kind in kinds)
-    return frozenset([Evidence.DISK_WRITERS] if nodes_report_roles else [])
+    is_collected = {
+        Evidence.DISK_WRITERS: kinds and all(kind.promotes for kind in kinds),  # the nodes report their roles
+        Evidence.CLIENT_WRITES: any(service.records for service in topology.services.values()),
+    }
+    return frozenset(filter(is_collected.get, Evidence))

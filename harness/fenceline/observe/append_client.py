@@ -12,7 +12,7 @@ from collections.abc import Callable, Iterator
 from functools import partial
 from typing import Any, Protocol
 
-from fenceline.core.errors import Timeout
+from fenceline.core.errors import ClusterError, Timeout
 from fenceline.core.wait import Deadline
 from fenceline.machines.network.protocols import Sockets
 from fenceline.model.event import Append, Event, ReadBack, RecordsUnread, events_of, is_event
@@ -92,6 +92,20 @@ class AppendClient:
     def unused_record(self) -> int:
         """Return a record number above all that were used so far. Call it while the client is stopped."""
         return max((next(numbers) for numbers in self._numbers.values()), default=1)
+
+    def continue_numbering(self, within: float = 10.0) -> None:
+        """Number the records of each service from above those that it holds. Call it before ``start``.
+
+        Raises:
+            ClusterError: If they cannot be read.
+        """
+        for service, writers in self._writers.items():
+            try:
+                _, records = next(iter(writers.values())).read(within)
+            except (OSError, ValueError) as error:
+                raise ClusterError(f"the records of {service} cannot be read: {error}") from None
+            used = max((number for number, _, _ in records), default=0)
+            next(itertools.islice(self._numbers[service], used, used), None)
 
     def start(self) -> None:
         """Start writing. Idempotent."""

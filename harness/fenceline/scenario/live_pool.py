@@ -70,6 +70,7 @@ class LivePool(ClusterPool):
             if not node.devices:
                 lines.append("  power: SysRq b")
         lines += [f"{name}: process {each.process}" for name, each in self._settings.services.items() if each.process]
+        lines += [f"{name}: gets test records" for name, each in self._settings.services.items() if each.records]
         return "\n    ".join(map(one_line, (f"the targets in {self.cluster_name}:", *lines)))
 
     def plan(self, steps: Sequence[Any]) -> LivePlan:
@@ -109,12 +110,18 @@ class LivePool(ClusterPool):
             with self.progress.step(f"{self._settings.cluster}: starting the temporary agents"):
                 cluster.up()
             self._supervision = Supervision(cluster, self._abort_probe)
-        cluster.require_ready()
+            cluster.require_ready()
+            cluster.start_writing()
+        else:
+            cluster.require_ready()
 
     def resolve(self, topology: Topology) -> Topology:
         if topology != self._copy or self._supervision is None:
             raise AttachError(f"the topology {topology.name} is not that of the attached cluster")
         return self._topology
+
+    def unsupported_reason(self, cluster: Cluster, fault: str) -> None:
+        """Return None: the faults run on the members, and need nothing of this host."""
 
     def acquire(self, topology: Topology, begin: Callable[[], None], consoles: Path, seed: int = 0) -> Cluster:
         """Return the cluster. Services stay on the nodes where they are."""
