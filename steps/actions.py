@@ -11,15 +11,18 @@ from typing import Any
 
 from fenceline.api.scenario import Scenario
 from fenceline.api.step_patterns import NUMBER, networks, phrase, when
-from fenceline.chaos.executor import run_chaos
+from fenceline.chaos.executor import run_chaos, step_schedule
+from fenceline.chaos.generation.footprints import Footprints
+from fenceline.chaos.generation.survivability import Survivability
 from fenceline.chaos.schedule import resolve_roles
 from fenceline.core.errors import FaultError
 from fenceline.faults.base import Fault, make_fault
 from fenceline.faults.network import shapes
 from fenceline.model.event import Cleanup, View, is_fencing
+from fenceline.model.topology import Topology
 from fenceline.model.totem import Totem
 from fenceline.scenario.context import ScenarioContext
-from fenceline.scenario.step_requirements import injects, needs, plans
+from fenceline.scenario.step_requirements import DrawnFaults, draws, injects, needs, plans
 from fenceline.scenario.watcher import await_recovery
 
 _LOSSES = "packet-drop", "packet-size-drop", "packet-loss-bursts", "one-way"
@@ -121,7 +124,15 @@ def somebody_is_fenced(context: ScenarioContext, seconds: str) -> None:
     context.await_event(is_fencing, float(seconds), "somebody to be fenced")
 
 
+def _chaos_faults(topology: Topology, service: str, profile: str, seconds: str, seed: str) -> DrawnFaults:
+    schedule = step_schedule(topology, service, profile, float(seconds), int(seed))
+    footprints = Footprints(Survivability(topology), service)
+    actions = [(str(action), footprints.faults(action)) for action in schedule.actions]
+    return DrawnFaults(schedule.mode == "survivable", actions)
+
+
 @when(phrase(r'chaos of the profile "(?P<profile>[^"]+)" runs for <seconds>, seed (?P<seed>\d+)'))
+@draws(_chaos_faults)
 def chaos_runs(context: ScenarioContext, profile: str, seconds: str, seed: str) -> None:
     """Generate a schedule from the profile and seed, run it, and heal its faults. The schedule is saved in the run
     folder.

@@ -21,7 +21,7 @@ from benchmarks.attach.site import product_commit
 from benchmarks.feature_matrix.features import FEATURES
 from benchmarks.feature_matrix.kinds import KINDS
 from benchmarks.feature_matrix.project import CheckError
-from benchmarks.feature_matrix.results import FAILS, IMPOSSIBLE, NOT_OFFERED, WORKS, Result, load_results, save_result
+from benchmarks.feature_matrix.results import FAILS, IMPOSSIBLE, WORKS, Result, load_results, save_result
 from fenceline.core.progress import Progress
 
 
@@ -53,7 +53,7 @@ def main() -> int:
         parser.error(f"neither a kind nor a feature: {', '.join(unknown)}")
     kinds = [name for name in KINDS if name in args.names] or list(KINDS)
     features = [name for name in FEATURES if name in args.names] or list(FEATURES)
-    skipped = IMPOSSIBLE | NOT_OFFERED
+    skipped = IMPOSSIBLE
     if args.resume:
         skipped |= {cell for cell, result in load_results().items() if result.verdict == WORKS}
     verdicts = set()

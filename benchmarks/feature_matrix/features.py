@@ -34,9 +34,7 @@ def scenario(kind: Kind, project: Project) -> None:
 
 def chaos(kind: Kind, project: Project) -> None:
     """An episode passes, and a random fault has taken effect."""
-    project.fenceline(
-        "chaos", "run", project.topology, "--profile=power", "--length=15s", "--seed=1", "--driver=virtual"
-    )
+    kind.run_chaos(project)
     events, _ = load_run(project.latest_run)
     require(events_of(FaultConfirmed, events), "a confirmed fault")
 

@@ -9,8 +9,11 @@ from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
 
+import yaml
+
 from benchmarks.attach.site import FENCELINE, Site, run
 from benchmarks.feature_matrix.project import SERVICE, Project
+from fenceline.attach import settings
 from fenceline.machines.uml.kernel import KERNEL_VARIABLE
 from fenceline.model.load import load_topology
 
@@ -46,6 +49,11 @@ class Kind:
 
     def _create(self, root: Path) -> None:
         raise NotImplementedError
+
+    def run_chaos(self, project: Project) -> None:
+        """Run random faults of the profile "power"."""
+        options = ("--profile=power", "--length=15s", "--seed=1", "--driver=virtual")
+        project.fenceline("chaos", "run", project.topology, *options)
 
     def declare_records(self, project: Project, records: dict[str, Any]) -> None:
         """Tell ``project`` how clients write and read ``records``."""
@@ -124,6 +132,16 @@ class Live(Kind):
             self._site.attach()
         shutil.copytree(self._site.project, copy := _cleared(self._folder / name))
         return Project(copy, tuple(self._site.on_controller()))
+
+    def run_chaos(self, project: Project) -> None:
+        test = project.write_scenario('When chaos of the profile "power" runs for 60 seconds, seed 1')
+        project.pytest(test, *self.pytest_options)
+
+    def declare_records(self, project: Project, records: dict[str, Any]) -> None:
+        path = project.root / settings.FILE
+        content = yaml.safe_load(path.read_text())
+        content["services"][SERVICE]["records"] = records
+        path.write_text(yaml.safe_dump(content, sort_keys=False))
 
     def lint_mistake(self, project: Project) -> None:
         assert self._site is not None

@@ -8,10 +8,9 @@ from typing import NamedTuple
 
 _FILE = Path(__file__).with_name("results.csv")
 WORKS, FAILS = "works", "fails"
-#: The cells (kind, feature) that cannot work, because real machines have no simulated clock.
-IMPOSSIBLE = frozenset({("live", "replay"), ("live", "tune")})
-#: The cells that could work, but that Fenceline does not offer. No check runs for them.
-NOT_OFFERED = frozenset(("live", feature) for feature in ("chaos", "variation", "triage", "compare", "lost-writes"))
+#: The cells (kind, feature) that cannot work. Real machines have no simulated clock, which a replay needs. Nor do they
+#: have disks that can be thrown away, so a change of theirs could not be taken back for the next trial.
+IMPOSSIBLE = frozenset(("live", feature) for feature in ("replay", "variation", "tune", "triage", "compare"))
 
 
 class Result(NamedTuple):

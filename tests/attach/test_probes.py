@@ -205,7 +205,7 @@ def test_no_member_probes_its_own_cluster(monkeypatch, boot, refused):
 def test_a_service_without_a_probe_is_neither_attacked_nor_accepted(project, service):
     topology, written = attached(**service)
     steps = [SimpleNamespace(name='the topology "web-iscsi" is up and "web" is answering')]
-    assert "set its probe" in plan_scenario(steps, SimpleNamespace(topology=topology, settings=written)).refusal
+    assert "set its probe" in plan_scenario(steps, SimpleNamespace(topology=topology, settings=written), None).refusal
     live = project / "reports" / "a" / LIVE
     live.parent.mkdir(parents=True)
     run_folder(project, "Other").parent.rename(live)

@@ -369,8 +369,8 @@ def test_a_cluster_that_collapses_before_any_fault_fails():
 
 
 def test_the_chaos_step_generates_runs_and_saves_a_schedule(context, tickle, tmp_path, monkeypatch):
-    monkeypatch.setattr("fenceline.chaos.executor.local_environment", lambda driver: None)
-    monkeypatch.setattr("fenceline.chaos.executor.unmet_requirements", lambda names, where: [])
+    monkeypatch.setattr("fenceline.scenario.pool.local_environment", lambda driver: None)
+    monkeypatch.setattr("fenceline.scenario.pool.unmet_requirements", lambda names, where: [])
     profile = tmp_path / "mine.yaml"
     profile.write_text(
         "faults: {tickle: 1}\ninterval: [100ms, 300ms]\nduration: [100ms, 200ms]\n"

@@ -6,7 +6,7 @@ import re
 from collections.abc import Mapping
 from pathlib import Path
 
-from benchmarks.feature_matrix.results import IMPOSSIBLE, NOT_OFFERED, Result, load_results
+from benchmarks.feature_matrix.results import IMPOSSIBLE, Result, load_results
 
 GUIDE = Path(__file__).parents[2] / "docs/how-to/bring-a-cluster.md"
 KINDS = {
@@ -37,8 +37,6 @@ def cell_text(cell: tuple[str, str], results: Results) -> str:
     """Return what the table says of ``cell``, which is (kind, feature)."""
     if cell in IMPOSSIBLE:
         return ""
-    if cell in NOT_OFFERED:
-        return "not offered"
     return results[cell].verdict if cell in results else "not run"
 
 

@@ -193,4 +193,6 @@ class LiveFaultControl(FaultControl):
         return evidence
 
     def refusal_reason(self, fault: Fault) -> str | None:
+        if reason := self._cluster.stop_switch.reason:
+            return f"the run is stopped, because {reason}"
         return live_refusal(fault, self._cluster) or super().refusal_reason(fault)

@@ -34,7 +34,7 @@ class StopSwitch:
 
 
 class StoppableClock(HostClock):
-    """The host's clock, on which ``switch`` interrupts a sleep."""
+    """The host's clock, on which ``switch`` interrupts a sleep or a wait."""
 
     def __init__(self, switch: StopSwitch) -> None:
         super().__init__()
@@ -45,6 +45,13 @@ class StoppableClock(HostClock):
         while (remaining_s := end_s - self.now()) > 0:
             self._switch.interrupt()
             super().sleep(min(remaining_s, _CHECK_INTERVAL_S))
+
+    def wait(self, changed: threading.Condition, seconds: float | None) -> bool:
+        self._switch.interrupt()
+        if seconds is not None and seconds <= _CHECK_INTERVAL_S:
+            return super().wait(changed, seconds)
+        super().wait(changed, _CHECK_INTERVAL_S)
+        return True  # a spurious wakeup
 
 
 class LiveLog(EventLog):

@@ -29,8 +29,8 @@ from fenceline.core.clock import Flag, Task
 from fenceline.core.errors import ClusterError, CommandIgnored, FaultError, FencelineError
 from fenceline.core.project import current_project
 from fenceline.faults import ActiveFault, duration_of, make_fault
-from fenceline.faults.requirements import local_environment, unmet_requirements
 from fenceline.model.event import EpisodeAction, EpisodeBegin, EpisodeEnd, Event, SkippedAction
+from fenceline.model.topology import Topology
 from fenceline.scenario.anchors import AnchoredAction, anchor_predicate
 from fenceline.scenario.context import ScenarioContext
 from fenceline.scenario.windows import Change
@@ -328,6 +328,27 @@ class ScheduleExecutor:
         )
 
 
+def step_schedule(
+    topology: Topology,
+    service: str,
+    profile: str,
+    seconds: float,
+    seed: int,
+    topology_name: str | None = None,
+    changes: dict[str, Any] | None = None,
+) -> Schedule:
+    """Return the schedule of a scenario's chaos step. See ``ScheduleGenerator`` for the last two arguments.
+
+    Raises:
+        ProfileError: If there is no such profile.
+        FaultError: If no fault of the profile applies to the topology.
+    """
+    loaded = load_profile(profile, (current_project().root / PROFILES,))
+    generator = ScheduleGenerator(topology, loaded, service, profile, changes, topology_name)
+    # The scenario's clients are probing already, at their own rate.
+    return generator.generate(seed, seconds).model_copy(update={"probe_interval": None})
+
+
 def run_chaos(context: ScenarioContext, profile: str, seconds: float, seed: int) -> None:
     """Generate a schedule from ``profile``, save it in the run folder, and execute it on the scenario's cluster.
 
@@ -335,19 +356,11 @@ def run_chaos(context: ScenarioContext, profile: str, seconds: float, seed: int)
         ProfileError: If there is no such profile.
         FaultError: If no fault of the profile applies to the topology, or none took effect.
     """
-    topology = context.cluster.topology
-    project = current_project()
-    topology_name, changes = context.given
-    generator = ScheduleGenerator(
-        topology, load_profile(profile, (project.root / PROFILES,)), context.service, profile, changes, topology_name
-    )
-    # The scenario's clients are probing already, at their own rate.
-    schedule = generator.generate(seed, seconds).model_copy(update={"probe_interval": None})
+    topology = context.written_topology or context.cluster.topology
+    schedule = step_schedule(topology, context.service, profile, seconds, seed, *context.given)
     save_schedule(schedule, context.run.folder)
-    host = local_environment(context.cluster.driver.name)
-    executor = ScheduleExecutor(
-        context, schedule, lambda fault: next(iter(unmet_requirements([fault], host)), None), heals_all=True
-    )
+    unsupported_reason = partial(context.pool.unsupported_reason, context.cluster)
+    executor = ScheduleExecutor(context, schedule, unsupported_reason, heals_all=True)
     executor.run()
     if not executor.confirmed:
         raise FaultError(f"none of the {len(schedule.actions)} chaos actions took effect")

@@ -76,6 +76,8 @@ class ScenarioContext:
         self._errors: list[BaseException] = []  # already recorded for the judge
         #: What the Given step asked for: the topology's short name or absolute path, and the changes to it.
         self.given: tuple[str, dict[str, Any] | None] = "", None
+        #: The topology that the scenario names. For an attached cluster, that describes the virtual copy.
+        self.written_topology: Topology | None = None
         self.windows = Windows(run.log)
         self.expectation_ids = itertools.count(1)
         self.steps = StepLog(run, self.windows, self.progress, self.record_error)
@@ -109,7 +111,7 @@ class ScenarioContext:
         if not (changes or topology.variation.is_empty):
             self.run.provenance["varied_by"].append("the section `variation` of its topology")
         self.run.provenance["fingerprint"] = cluster_fingerprint(name, self._topologies, None if changes else topology)
-        topology = self.pool.resolve(topology)
+        self.written_topology, topology = topology, self.pool.resolve(topology)
         self.given = stable_name(name, self._topologies), changes
         service = service or next(iter(topology.services), "")
         if service not in topology.services:

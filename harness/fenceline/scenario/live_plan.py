@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import json
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any
@@ -11,13 +11,16 @@ from typing import Any
 from fenceline.attach.cluster import AttachedCluster
 from fenceline.attach.offered_faults import LIVE_FAULTS, describe, leaves_off, live_refusal, stranding_reason
 from fenceline.attach.settings import FILE
-from fenceline.core.errors import FencelineError
+from fenceline.core.errors import FaultError, FencelineError
 from fenceline.core.paths import replace_file
+from fenceline.model.topology import Topology
 from fenceline.scenario.feature_checks import step_definitions
 from fenceline.scenario.grammar.reader import StepReader
 from fenceline.scenario.grammar.tokens import Names
 from fenceline.scenario.static_context import StaticContext
 from fenceline.scenario.step_requirements import (
+    DrawnFaults,
+    drawn_faults,
     injected_faults,
     planned_faults,
     readings_of,
@@ -28,9 +31,9 @@ from fenceline.stacks.capabilities import capabilities_of
 
 SKIPPED_FILE = "skipped.json"
 _BUILT_IN = "fenceline.steps."
-#: The other built-in steps need clients that write, a view of the network, or virtual time; or they destroy data.
+#: The other built-in steps need a database's clients, a view of the network, or virtual time; or they destroy data.
 _LIVE_STEP_MODULES = (
-    *("actions", "assertions", "commands", "everyday", "failover", "faults"),
+    *("actions", "append_workload", "assertions", "commands", "everyday", "failover", "faults"),
     *("interruptions", "invariants", "preconditions", "waiting"),
 )
 
@@ -43,8 +46,10 @@ class LivePlan:
     refusal: str | None = None
 
 
-def plan_scenario(steps: Sequence[Any], cluster: AttachedCluster) -> LivePlan:
+def plan_scenario(steps: Sequence[Any], cluster: AttachedCluster, copy: Topology) -> LivePlan:
     """Return the plan for pytest-bdd's ``steps``, whose roles are resolved as they are now. This changes nothing.
+
+    Random faults are drawn for the virtual ``copy``, so that they are the ones that were rehearsed.
 
     Raises:
         FencelineError: If the cluster does not report its state.
@@ -58,6 +63,8 @@ def plan_scenario(steps: Sequence[Any], cluster: AttachedCluster) -> LivePlan:
         text, definition = reading.text, reading.definition
         plan.lines.append(f"{step.keyword} {reading}")
         try:
+            if drawn := drawn_faults(reading, copy, service):
+                plan.lines += _drawn_lines(drawn, cluster)
             faults = planned_faults(definition, context, text)
         except FencelineError as error:
             return LivePlan(refusal=error.message)
@@ -74,11 +81,28 @@ def plan_scenario(steps: Sequence[Any], cluster: AttachedCluster) -> LivePlan:
     return plan
 
 
+def _drawn_lines(drawn: DrawnFaults, cluster: AttachedCluster) -> Iterator[str]:
+    """Yield what each of the ``drawn`` actions does.
+
+    Raises:
+        FaultError: If the services may not survive them, or none of them is offered.
+    """
+    if not drawn.are_survivable:
+        raise FaultError("random faults run on an attached cluster only if their profile has the mode survivable")
+    if all(live_refusal(fault, cluster) for _, faults in drawn.actions for fault in faults):
+        raise FaultError("none of its random faults is offered on an attached cluster: give another seed or profile")
+    for action, faults in drawn.actions:
+        yield f"  {action}"
+        for fault in faults:
+            refusal = live_refusal(fault, cluster)
+            yield f"    skipped: {refusal}" if refusal else f"    -> {describe(fault, cluster)}"
+
+
 def _step_refusal(definition: Any, text: str, cluster: AttachedCluster) -> str | None:
     module = definition.step_func.__module__
     is_offered = not module.startswith(_BUILT_IN) or module.removeprefix(_BUILT_IN) in _LIVE_STEP_MODULES
     missing = set(required_capabilities(definition, text)) - capabilities_of(cluster.topology)
-    if missing or not is_offered or text.startswith("chaos "):
+    if missing or not is_offered:
         return f"this step cannot be run or observed on an attached cluster: {text}"
     return None
 

@@ -81,7 +81,7 @@ class LivePool(ClusterPool):
         """
         if topology_of(steps, self._project.topologies) != self._copy:
             return LivePlan(refusal=f"it is not about the unchanged topology {self._copy.name}")
-        return plan_scenario(steps, self._connected())
+        return plan_scenario(steps, self._connected(), self._copy)
 
     def _connected(self) -> AttachedCluster:
         if self._attached is None:

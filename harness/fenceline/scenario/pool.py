@@ -22,6 +22,7 @@ from fenceline.cluster.cluster import Cluster
 from fenceline.core.errors import ClusterError, FencelineError, HostError, MachineError, StartFailed
 from fenceline.core.interrupts import uninterrupted
 from fenceline.core.progress import Progress
+from fenceline.faults.requirements import local_environment, unmet_requirements
 from fenceline.host.fork import ForkedProcess, abort_fork
 from fenceline.journal.journal import Journal, open_journal, run_folder
 from fenceline.machines.drivers import is_repeatable, make_clock, snapshot_settings
@@ -87,6 +88,10 @@ class ClusterPool:
     def resolve(self, topology: Topology) -> Topology:
         """Return the topology of the cluster that ``acquire`` provides for a scenario that names ``topology``."""
         return topology
+
+    def unsupported_reason(self, cluster: Cluster, fault: str) -> str | None:
+        """Return why this host cannot inject the fault of that name into ``cluster``, or None if it can."""
+        return next(iter(unmet_requirements([fault], local_environment(cluster.driver.name))), None)
 
     def acquire(self, topology: Topology, begin: Callable[[], None], consoles: Path, seed: int = 0) -> Cluster:
         """Return a healthy cluster of ``topology``, reused, restored from a snapshot, or newly built.

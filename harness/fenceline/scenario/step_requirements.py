@@ -11,7 +11,7 @@ from __future__ import annotations
 import re
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from pathlib import Path
-from typing import Any, TypeVar
+from typing import Any, NamedTuple, TypeVar
 
 import yaml
 
@@ -79,6 +79,33 @@ def plans(plan: Callable[[Any, dict[str, str]], list[Any]]) -> Callable[[F], F]:
         return function
 
     return mark
+
+
+class DrawnFaults(NamedTuple):
+    """The random faults of a step. Each of the ``actions`` is a text, with one fault for each node that it may hit."""
+
+    are_survivable: bool
+    actions: list[tuple[str, list[Any]]]
+
+
+def draws(draw: Callable[..., DrawnFaults]) -> Callable[[F], F]:
+    """Mark a step function with random faults. ``draw`` takes a topology, a service and the step's arguments."""
+
+    def mark(function: F) -> F:
+        vars(function)["draw"] = draw
+        return function
+
+    return mark
+
+
+def drawn_faults(reading: Reading, topology: Topology, service: str) -> DrawnFaults | None:
+    """Return the random faults of the step ``reading``, or None if it has none.
+
+    Raises:
+        FencelineError: If they cannot be drawn.
+    """
+    draw = _mark(reading.definition.step_func, "draw")
+    return draw(topology, service, **reading.arguments) if draw else None
 
 
 def argument_checker(definition: Any) -> Callable[[Any, dict[str, str]], None]:
