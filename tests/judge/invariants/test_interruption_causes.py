@@ -730,18 +730,20 @@ def test_a_director_may_release_the_address_if_its_own_cable_is_cut_too(pulled, 
     assert result.verdict is verdict, result.reason
 
 
-@pytest.mark.xfail(
-    strict=True, raises=AssertionError, reason="the fault stops the software twice, and only one move is put down to it"
+@pytest.mark.parametrize(
+    ("moves_s", "verdict"),
+    [((10.01, 11.7, 18.06), PASS), ((10.01, 18.2, 18.6), FAIL), ((10.01, 11.7, 14, 15, 18.06), FAIL)],
+    ids=["with each stop", "back after the last stop", "a third time"],
 )
-def test_an_interrupted_start_moves_a_preempting_directors_address_twice():
+def test_an_interrupted_start_moves_a_preempting_directors_address_twice(moves_s, verdict):
     log = directors(failback=True)
     begin = {"fault": "start-interrupted", "targets": ["lb1"], "params": {"node": "lb1", "after": 7.0}}
     log.add(10, "fault", None, "fault.begin", id=1, impact={"left": ["lb1"]}, **begin)
-    for t, former, successor in ((10.01, "lb1", "lb2"), (11.7, "lb2", "lb1"), (18.06, "lb1", "lb2")):
+    for t, former, successor in zip(moves_s, ["lb1", "lb2"] * 3, ["lb2", "lb1"] * 3, strict=False):
         vrrp(vrrp(log, t, former, False), t + 0.05, successor)
     log.add(18.05, "fault", None, "fault.injected", id=1).add(19, "fault", None, "fault.confirmed", id=1, evidence={})
     result = end_and_check(log)
-    assert result.verdict is PASS, result.reason
+    assert result.verdict is verdict, result.reason
 
 
 def test_the_reason_names_an_interruption_without_a_cause():

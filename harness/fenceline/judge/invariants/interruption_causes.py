@@ -111,8 +111,9 @@ class _Account:
         else:
             must_leave = cause.displaces(interruption.service, owner)
         # After a restart in place, the service may still leave an affected node. It may leave each node once, or twice
-        # if the fault itself restarts the node's software. It may leave again if an administrator has moved it back.
-        is_restart = isinstance(cause, Cause) and cause.may_restart(owner, interruption.start_ns)
+        # if it came back while the fault itself was restarting the node's software. It may leave again if an
+        # administrator has moved it back.
+        is_restart = isinstance(cause, Cause) and cause.may_restart(owner, interruption.owned_since_ns)
         may_leave = left[owner] < (2 if is_restart else 1) or was_moved_by_hand(self._history, interruption)
         is_allowed = may_leave and (must_leave or not (left or was_restarted))
         if is_allowed:
