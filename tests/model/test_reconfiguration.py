@@ -183,6 +183,40 @@ def test_keepalived_s_files_are_edited_where_the_setting_is(own):
     assert changed_lines(topology) == ["-  advert_int 5", "+  advert_int 1", "-  interval 9", "+  interval 2"]
 
 
+def test_keepalived_gets_a_new_check_before_the_instance_that_tracks_it(own):
+    settings = {"vrrp_script.web.script": "/usr/bin/pgrep -x nginx", "vrrp_instance.VI_1.track_script": "web, chk"}
+    topology = keepalived(own, *(f"config.keepalived.{name}={value}" for name, value in settings.items()))
+    (product,), files = configurations(topology), reconfiguration(topology).files["lb1"]
+    text = files["/etc/keepalived/keepalived.conf"]
+    assert 'vrrp_script web {\n    script "/usr/bin/pgrep -x nginx"\n}\n\nvrrp_instance VI_1' in text
+    assert "  track_script {\n      web\n      chk\n  }\n}" in text
+    assert settings.items() <= product.stated(files).items()
+
+
+@pytest.mark.parametrize(("value", "lines"), [("eth1", ["-    eth0 weight 5", "+      eth1"]), ("", None)])
+def test_a_list_of_keepalived_is_replaced_or_removed(own, value, lines):
+    text = "vrrp_instance VI_1 {\n  track_interface {\n    eth0 weight 5\n  }\n}\n"
+    topology = keepalived(own, f"config.keepalived.vrrp_instance.VI_1.track_interface={value}", text=text)
+    assert changed_lines(topology) == (lines or ["-  track_interface {", "-    eth0 weight 5", "-  }", "+  "])
+
+
+@pytest.mark.parametrize(
+    ("setting", "message"),
+    [
+        ("vrrp_script.chek.script=/bin/false", "has no block"),
+        ("vrrp_instance.VI_1.track_script=chek", "no vrrp_script"),
+    ],
+)
+def test_a_check_that_keepalived_would_not_run_is_refused(own, setting, message):
+    with pytest.raises(TopologyError, match=message):
+        keepalived(own, f"config.keepalived.{setting}")
+
+
+def test_a_remedy_that_is_a_command_is_shown(own):
+    lines = settings_diff(keepalived(own), keepalived(own, 'variation.member_commands=["systemctl enable keepalived"]'))
+    assert list(lines) == ["# on every member", "systemctl enable keepalived"]
+
+
 def test_a_proposal_does_not_show_a_password(own):
     proposal = "\n".join(reconfiguration(keepalived(own, "stack.advert_interval=1s")).proposal())
     assert "auth_pass" in proposal and "hush1234" not in proposal

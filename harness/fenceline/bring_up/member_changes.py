@@ -21,6 +21,7 @@ _PRINT_STATE = """{
 sysctl -a -r '^(net|vm)[.]|panic|watchdog' | grep -v _count; lsmod | cut -d' ' -f1; cat /proc/mounts
 systemctl show -p Id,MainPID,ExecReload,DropInPaths -- $(
     systemctl list-units --plain --no-legend --type=service --state=running | cut -d' ' -f1)
+ls /etc/systemd/system/*.wants /etc/systemd/system/*.requires
 ip -br address; ip link; ip route; ip rule; nft -s list ruleset; iptables -S; tc qdisc
 } 2>/dev/null | sha256sum"""
 
@@ -81,8 +82,9 @@ class MemberChanges:
             self._run(node, script, name)
         if state() == before:
             raise FaultError(
-                f"{NO_EFFECT}: `{name}` changed no setting that the cluster reports, no running unit, mount, kernel "
-                "parameter or network rule. If it edits a file, add `&& systemctl reload UNIT`, or use --file"
+                f"{NO_EFFECT}: `{name}` changed no setting that the cluster reports, no running or enabled unit, "
+                "mount, kernel parameter or network rule. If it edits a file, add `&& systemctl reload UNIT`, or use "
+                "--file"
             )
 
     def read(self, with_files: bool = True) -> Settings:

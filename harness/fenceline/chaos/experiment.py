@@ -99,6 +99,9 @@ def settings_diff(before: Topology, after: Topology) -> Iterator[str]:
     ):
         yield from (f"{sign} {path}: {values[path]}" for sign, values in (("-", old), ("+", new)) if path in values)
     yield from reconfiguration(after).proposal()
+    for command in after.variation.member_commands:
+        if command not in before.variation.member_commands:
+            yield from ("# on every member", command)
 
 
 def is_no_worse(outcome: Outcome, before: Outcome) -> bool:

@@ -76,20 +76,35 @@ def parse(text: str) -> Statement:
     return root
 
 
-def set_statement(text: str, block: Statement, key: str, statement: str) -> list[Replacement]:
-    """Return what makes ``statement`` the one with ``key`` in ``block`` of ``text``. An empty one removes those."""
-    present = [Replacement(child.start, child.end, statement) for child in block.settings() if child.key == key]
+def set_statement(text: str, block: Statement, key: str, statement: str, is_block: bool = False) -> list[Replacement]:
+    """Return what makes ``statement`` the one with ``key`` in ``block`` of ``text``. An empty one removes those.
+
+    With ``is_block``, the old and the new statement are blocks. Further lines get the indentation of the first.
+    """
+    present = [
+        Replacement(child.start, child.end + is_block, _indented(statement, _indent_at(text, child)))
+        for child in (block.blocks(key) if is_block else block.settings())
+        if child.key == key
+    ]
     if present or not statement:
         return present
     closing_line = text.rfind("\n", 0, block.end) + 1
     if text[closing_line : block.end].strip():
-        return [Replacement(block.end, block.end, f"\n{_INDENT}{statement}\n")]
+        return [Replacement(block.end, block.end, f"\n{_INDENT}{_indented(statement, _INDENT)}\n")]
     indent = text[closing_line : block.end] + _INDENT
     if block.body:
-        first = block.body[0].start
-        before_first = text[text.rfind("\n", 0, first) + 1 : first]
-        indent = indent if before_first.strip() else before_first
-    return [Replacement(closing_line, closing_line, f"{indent}{statement}\n")]
+        indent = _indent_at(text, block.body[0], indent)
+    return [Replacement(closing_line, closing_line, f"{indent}{_indented(statement, indent)}\n")]
+
+
+def _indent_at(text: str, statement: Statement, default: str = _INDENT) -> str:
+    """Return the indentation of ``statement``, or ``default`` if it does not begin its line."""
+    before = text[text.rfind("\n", 0, statement.start) + 1 : statement.start]
+    return default if before.strip() else before
+
+
+def _indented(statement: str, indent: str) -> str:
+    return statement.replace("\n", f"\n{indent}")
 
 
 def replaced(text: str, replacements: Iterable[Replacement]) -> str:

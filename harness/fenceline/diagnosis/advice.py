@@ -9,7 +9,8 @@ Each ``Diagnosis`` has a causes.yaml beside its module, with an entry for a ``Ca
 
 ``try`` lists changes of the topology, the least drastic first. A path with ``*`` stands for the existing settings that
 it matches, which include those that the software of a user's own cluster has reported. ``$service`` is the
-harmed service, and ``$standby`` the last node of its failover domain. A cause without an entry, or with
+harmed service, and ``$standby`` the last node of its failover domain. The user's own cluster also has the placeholders
+of ``Diagnosis.remedy_values``. A change that uses one without a value is left out. A cause without an entry, or with
 ``is_symptom``, says what went wrong but not why.
 """
 
@@ -28,7 +29,6 @@ from typing import Any
 import yaml
 
 from fenceline.diagnosis.base import Cause, Diagnosis
-from fenceline.diagnosis.failure import Failure
 from fenceline.model.event import SettingsRead
 from fenceline.model.setting_paths import leaves
 from fenceline.model.units import parse_duration
@@ -53,8 +53,9 @@ def advice_for(cause: Cause, diagnoses: Sequence[Diagnosis]) -> Advice:
     names = (name if name in known else name.partition(":")[0] for name in cause.name.split("+"))
     entries = [known.get(name, {"is_symptom": True}) for name in names]
     current = _current(cause, diagnoses)
-    templates = (change for entry in entries for change in entry.get("try", ()))
-    changes = (tuple(dict.fromkeys(_settings(change, current, diagnoses[0].failure))) for change in templates)
+    values = _placeholders(diagnoses, current)
+    filled = (_filled(change, values) for entry in entries for change in entry.get("try", ()))
+    changes = (tuple(dict.fromkeys(_settings(change, current))) for change in filled)
     return Advice(
         next((entry["purpose"] for entry in entries if "purpose" in entry), ""),
         tuple(dict.fromkeys(filter(None, changes))),
@@ -79,11 +80,26 @@ def _current(cause: Cause, diagnoses: Sequence[Diagnosis]) -> dict[str, Any]:
     return {path: value for path, value in described if not isinstance(value, dict | list)} | own
 
 
-def _settings(change: dict[str, Any], current: dict[str, Any], failure: Failure) -> Iterator[str]:
+def _placeholders(diagnoses: Sequence[Diagnosis], current: dict[str, Any]) -> dict[str, str]:
+    failure = diagnoses[0].failure
     topology = failure.history.topology
-    names = {"service": failure.service, "standby": topology.preferred_nodes(failure.service)[-1]}
-    for template, wanted in change.items():
-        pattern = Template(template).substitute(names)
+    values = {"service": failure.service, "standby": topology.preferred_nodes(failure.service)[-1]}
+    for diagnosis in diagnoses if topology.stack.runs_own_configuration else ():
+        values |= diagnosis.remedy_values(current)
+    return values
+
+
+def _filled(change: dict[str, Any], values: dict[str, str]) -> dict[str, Any]:
+    """Return ``change`` with the ``values`` of its placeholders, or no change if one is missing."""
+    escaped = {name: json.dumps(value)[1:-1] for name, value in values.items() if value}
+    try:
+        return json.loads(Template(json.dumps(change)).substitute(escaped))
+    except KeyError:
+        return {}
+
+
+def _settings(change: dict[str, Any], current: dict[str, Any]) -> Iterator[str]:
+    for pattern, wanted in change.items():
         for path in [path for path in current if fnmatchcase(path, pattern)] if "*" in pattern else [pattern]:
             if (value := _better(current.get(path), wanted)) is not None:
                 yield f"{path}={value if isinstance(value, str) else json.dumps(value)}"

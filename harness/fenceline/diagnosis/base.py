@@ -2,8 +2,9 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from collections.abc import Iterable, Mapping
 from dataclasses import dataclass
+from typing import Any
 
 from fenceline.core.clock import SECOND
 from fenceline.diagnosis.failure import Failure
@@ -94,6 +95,12 @@ class Diagnosis:
     def concerned_settings(self, cause: Cause, settings: dict[str, str]) -> dict[str, str]:
         """Return those of the ``settings`` that the software has reported which a remedy for ``cause`` may change."""
         return settings
+
+    def remedy_values(self, settings: Mapping[str, Any]) -> dict[str, str]:
+        """Return the values of the placeholders in causes.yaml, for the user's own cluster with ``settings``."""
+        if self.topology.variation.member_commands:  # a remedy must not replace these
+            return {}
+        return {"units": " ".join(self.topology.stack.base_units)}
 
     def announcement_settings(self) -> str:
         """Return the settings for the gratuitous ARP of a new owner."""

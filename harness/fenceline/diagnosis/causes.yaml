@@ -2,6 +2,7 @@
 software-not-enabled:
   try:
   - {stack.start: boot}
+  - {variation.member_commands: [systemctl enable $units]}
 unflushed-writes:
   purpose: Flushing makes writes slower, and keeps a power cut from losing them.
   try:

@@ -7,6 +7,7 @@ advertisements-missed:
   is_symptom: true
   try:
   - {stack.adverts_on: service}
+  - {$instance.interface: $device}
   - {stack.advert_interval: at least 1s}
   - {stack.extra.global_defs.vrrp_startup_delay: 2}
 real-server-detection:
@@ -20,10 +21,18 @@ persistence:
   purpose: Persistence keeps the requests of one session on one server.
   try:
   - {"*.persistence_timeout": 0}
-no-monitor: {}
+no-monitor:
+  try:
+  - {$instance.track_script: $script}
+  - {config.keepalived.vrrp_script.service_works.script: $check, config.keepalived.vrrp_script.service_works.fall: 2,
+     config.keepalived.vrrp_script.service_works.interval: 2, $instance.track_script: service_works}
+  - &link {$instance.track_interface: $device}
 monitor-shallow:
   is_symptom: true
   purpose: A check that only looks for the process succeeds while the application hangs.
+  try:
+  - {config.keepalived.vrrp_script.$script.script: $check}
+  - *link
 monitor-slow:
   is_symptom: true
   purpose: The interval and `fall` keep one failed check from moving the address.
@@ -42,6 +51,9 @@ weight-too-small: &weight
 no-preemption: *weight
 failback:
   purpose: Preemption restores the planned placement, at the cost of a second outage.
+  try:
+  - {$instance.state: BACKUP, $instance.nopreempt: true}
+  - {$instance.state: BACKUP, $instance.nopreempt: true, "*.vrrp_script.*.weight": 0}
 master-at-boot:
   try:
   - {"stack.states.*": BACKUP, "*.vrrp_instance.*.state": BACKUP}

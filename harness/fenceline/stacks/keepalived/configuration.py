@@ -1,6 +1,7 @@
 """The settings of keepalived: ``global_defs.KEYWORD``, and ``BLOCK.NAME.KEYWORD`` for an instance or a script.
 
-A keyword that takes no value, such as ``nopreempt``, has the value ``true``. See keepalived.conf(5).
+A keyword that takes no value, such as ``nopreempt``, has the value ``true``. The value of a block such as
+``track_script`` is its lines, separated by commas. See keepalived.conf(5).
 """
 
 from __future__ import annotations
@@ -19,6 +20,9 @@ from fenceline.stacks.keepalived.settings import settings_of
 
 _MAIN = "/etc/keepalived/keepalived.conf"
 _NAMED_BLOCKS = ("vrrp_instance", "vrrp_script")
+_LISTS = ("track_script", "track_interface")
+#: The keywords whose value is a command line. Without quotes, keepalived would drop its arguments.
+_COMMAND = re.compile(r"script|notify(_master|_backup|_fault|_stop)?")
 _INCLUDE = re.compile(r'^[ \t]*include[rmwba]?[ \t]+"?([^\s"]+)', re.MULTILINE)
 #: On SIGUSR1, keepalived writes what it has made of its files. The unit may have a /tmp of its own.
 _DUMP = """\
@@ -40,10 +44,10 @@ class KeepalivedConfiguration(Configuration):
 
     def stated(self, files: Files) -> dict[str, str]:
         return {
-            f"{prefix}.{setting.key}": setting.value or "true"
+            f"{prefix}.{key}": value
             for path in _used(files)
             for prefix, block in _blocks(files[path])
-            for setting in block.settings()
+            for key, value in _settings(block)
         }
 
     def read(self, shell: Shell) -> dict[str, str]:
@@ -52,6 +56,7 @@ class KeepalivedConfiguration(Configuration):
         stated = self.stated(dict(zip(texts[1::2], texts[2::2], strict=False)))
         # keepalived goes on without a keyword that it does not know, or whose value it refuses.
         ignored = set(re.findall(r"\w+", shell(f"keepalived --config-test --use-file {_MAIN} 2>&1; true")))
+        ignored.discard("script")  # its warnings about the security of scripts have that word
         accepted = {name: value for name, value in stated.items() if name.rpartition(".")[2] not in ignored}
         return accepted | dict(_dumped(shell(_DUMP)))
 
@@ -82,16 +87,53 @@ class KeepalivedConfiguration(Configuration):
         edited = {path: files[path] for path in _used(files)}
         for name, value in settings.items():
             prefix, _, key = name.rpartition(".")
-            statement = "" if value in ("", "false") else key if value == "true" else f"{key} {value}"
+            if key == "script" and prefix.removeprefix("vrrp_script.") in _tracked_scripts(settings):
+                edited |= _with_script(edited, prefix)
             found = [(path, block) for path, text in edited.items() for each, block in _blocks(text) if each == prefix]
             if not found:
                 known = dict.fromkeys(each for text in edited.values() for each, _ in _blocks(text))
                 raise ValueError(f"keepalived.conf has no block {prefix!r}; there are {', '.join(known)}")
             path, block = found[-1]
             edited[path] = block_text.replaced(
-                edited[path], block_text.set_statement(edited[path], block, key, statement)
+                edited[path], block_text.set_statement(edited[path], block, key, _statement(key, value), key in _LISTS)
             )
+        for script in _tracked_scripts(settings):
+            if f"vrrp_script.{script}" not in _prefixes(edited, "vrrp_script"):
+                raise ValueError(f"keepalived.conf has no vrrp_script {script}: also set vrrp_script.{script}.script")
         return edited
+
+
+def _settings(block: Statement) -> Iterator[tuple[str, str]]:
+    yield from ((setting.key, setting.value or "true") for setting in block.settings())
+    for key in _LISTS:
+        if lines := [" ".join(line.words) for each in block.blocks(key) for line in each.settings()]:
+            yield key, ", ".join(lines)
+
+
+def _statement(key: str, value: str) -> str:
+    if value in ("", "false"):
+        return ""
+    if key in _LISTS:
+        return "\n    ".join([f"{key} {{", *value.split(", ")]) + "\n}"
+    return key if value == "true" else f'{key} "{value}"' if _COMMAND.fullmatch(key) else f"{key} {value}"
+
+
+def _tracked_scripts(settings: Mapping[str, str]) -> list[str]:
+    lists = (value for name, value in settings.items() if name.endswith(".track_script") and value != "false")
+    return [line.split()[0] for value in lists for line in value.split(",") if line.strip()]
+
+
+def _with_script(files: Files, prefix: str) -> dict[str, str]:
+    """Return the file that gets the empty block of the script ``prefix``, unless there is one.
+
+    keepalived must have read it before the first instance that tracks it.
+    """
+    if prefix not in _prefixes(files, "vrrp_script"):
+        for path, text in files.items():
+            for instance in block_text.parse(text).blocks("vrrp_instance"):
+                block = f"{prefix.replace('.', ' ', 1)} {{\n}}\n\n"
+                return {path: text[: instance.start] + block + text[instance.start :]}
+    return {}
 
 
 def _used(files: Files) -> list[str]:

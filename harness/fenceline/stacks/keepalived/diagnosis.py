@@ -3,8 +3,9 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Iterator
+from collections.abc import Iterator, Mapping
 from itertools import zip_longest
+from typing import Any
 
 from fenceline.core.clock import SECOND
 from fenceline.diagnosis.base import Cause, Diagnosis, Wait, listed
@@ -15,9 +16,18 @@ from fenceline.judge.timeline.history import first, first_ns, times_of
 from fenceline.judge.timeline.intervals import FOREVER, IntervalSet, Span
 from fenceline.judge.timeline.node_states import ON
 from fenceline.judge.timeline.resources import vip_key
+from fenceline.model.addressing import device
 from fenceline.model.event import Decision
 
-_CONF = "keepalived.conf"
+_CONF, _OWN_NAMES = "keepalived.conf", "config.keepalived"
+#: A command that means the same to keepalived as to a shell.
+_PLAIN_COMMAND = re.compile(r"[\w /.:=-]+")
+
+
+def _only_name(settings: Mapping[str, Any], kind: str) -> str:
+    prefix = f"{_OWN_NAMES}.{kind}."
+    names = {path.removeprefix(prefix).rpartition(".")[0] for path in settings if path.startswith(prefix)}
+    return names.pop() if len(names) == 1 else ""
 
 
 class KeepalivedDiagnosis(Diagnosis):
@@ -243,6 +253,25 @@ class KeepalivedDiagnosis(Diagnosis):
         yield from map(self._stayed_master, self._failed_scripts(owner, failure.span))
         if failure.old_owner not in (None, owner) and (settings := self._instance("nopreempt", "preempt_delay")):
             yield Cause("no-failback", f"{failure.old_owner} did not preempt {owner}", settings)
+
+    def remedy_values(self, settings: Mapping[str, Any]) -> dict[str, str]:
+        """Add the path of its ``instance`` and the name of its ``script``, each if there is only one.
+
+        A ``check`` is a command that fails if the service does not work, and ``device`` the clients' interface.
+        """
+        topology, service = self.topology, self.topology.services[self.failure.service]
+        instance, script = (_only_name(settings, kind) for kind in ("vrrp_instance", "vrrp_script"))
+        network, path = topology.networks_with("service")[0], service.probe_request or "/"
+        devices = {device(topology, node, network) for node in topology.cluster_nodes}
+        check = f"/usr/bin/pgrep -x {service.daemon.process_name}" if service.daemon else ""
+        if service.daemon and service.protocol == "http":
+            check = f"/usr/bin/curl -fs -o /dev/null --max-time 2 http://localhost:{service.port}{path}"
+        return super().remedy_values(settings) | {
+            "instance": instance and f"{_OWN_NAMES}.vrrp_instance.{instance}",
+            "script": script,
+            "check": check if _PLAIN_COMMAND.fullmatch(check) else "",
+            "device": devices.pop() if len(devices) == 1 else "",
+        }
 
     def announcement_settings(self) -> str:
         return self.failure.settings.quote(_CONF, r"\w*garp_master_repeat", r"\w*garp_master_refresh")
