@@ -11,6 +11,8 @@ lease-not-renewed:
   - {stack.failsafe_mode: true}
 restart-in-place:
   purpose: A restart in place loses no commit, as a failover may.
+  try:
+  - {config.patroni.primary_start_timeout: 10}
 replica-lag:
   purpose: The limit bounds the commits that a failover loses.
   try:
@@ -28,8 +30,15 @@ local-commit:
 no-synchronous-standby:
   is_symptom: true
   purpose: Synchronous mode keeps a failover from losing commits.
-paused: {}
+paused:
+  try:
+  - {"*.pause": false}
 nofailover: {}
 no-watchdog: {}
-wal-removed: {}
-not-rewound: {}
+wal-removed:
+  try:
+  - {"*.use_slots": true}
+not-rewound:
+  try:
+  - {config.patroni.postgresql.use_pg_rewind: true}
+  - {config.patroni.postgresql.remove_data_directory_on_diverged_timelines: true}
