@@ -10,7 +10,7 @@ import pytest
 
 from fenceline.core.clock import SECOND
 from fenceline.judge import judge
-from fenceline.judge.settling import Until, Wait, quiet_s
+from fenceline.judge.settling import Until, Wait, quiet_s, waits
 from fenceline.judge.timeline.history import History
 from fenceline.machines.protocol import Power
 from fenceline.machines.virtual.clock import VirtualClock
@@ -181,6 +181,25 @@ def test_an_outage_that_begins_during_the_last_read_is_watched_to_its_end_or_its
         settle_and_read(context.cluster, read_back)
         assert read == reads
         assert context.clock.now() - start_s > min(outage_s or 0, 30)
+
+
+@pytest.mark.parametrize("stalling_reads", [1, 2])
+def test_a_stall_that_shows_only_during_the_last_scan_is_watched_to_its_end(context, monkeypatch, stalling_reads):
+    """A read stalls the service. Its probes fail only when they time out, which is after the scan has begun."""
+    reads, stalls = [], []
+    with answered_client(context, A) as client:
+
+        def slow_waits(*arguments):
+            found = waits(*arguments)
+            if len(stalls) < min(len(reads), stalling_reads):
+                stalls.append(context.clock.soon(6.0, setattr, client, "node", A))
+                client.node = None
+                context.clock.sleep(3.0)
+            return found
+
+        monkeypatch.setattr("fenceline.scenario.settling.waits", slow_waits)
+        settle_and_read(context.cluster, lambda: reads.append(client.node))
+        assert (client.node, reads, len(stalls)) == (A, [A, A], stalling_reads)
 
 
 def test_the_time_of_a_slow_scan_does_not_count_as_quiet(context, monkeypatch):

@@ -11,7 +11,7 @@ from fenceline.judge.timeline.history import History
 from fenceline.judge.timeline.intervals import FOREVER, to_ns
 from fenceline.judge.timeline.node_states import OFF
 from fenceline.machines.protocol import DelaysBoot, Power
-from fenceline.model.event import Append, BootSkipped, PoweredOff, Reply, Settled
+from fenceline.model.event import Append, BootSkipped, PoweredOff, Reply, Request, Settled
 
 #: What begins later than this after the start of a wait is not awaited: the cluster may never be quiet.
 _PATIENCE_S = 120.0
@@ -26,13 +26,24 @@ _QUICKEST_BOOT_S = 4.0  # that of a virtual machine
 
 
 def settle_and_read(cluster: Cluster, read_back: Callable[[], None]) -> None:
-    """End a healed run: settle, and ``read_back``. That takes time, so do both again if an outage began meanwhile."""
-    has_settled = settle(cluster, Until.END, "healing")
-    read_back()
-    now_ns = cluster.log.clock.now_ns() - _OVERDUE_NS
-    if has_settled and waits(History(cluster.log.complete_events(), cluster.topology), now_ns, Until.END):
-        settle(cluster, Until.END, "healing")
-        read_back()
+    """End a healed run: settle, and ``read_back``. Return at a moment at which no outage is known to have begun.
+
+    Reading and scanning take time, and the read itself may stall a service. So the last rounds only settle.
+    """
+    for is_reading in (True, True, False, False):
+        has_settled = settle(cluster, Until.END, "healing")
+        if is_reading:
+            read_back()
+        if not has_settled or _is_calm(cluster):
+            return
+
+
+def _is_calm(cluster: Cluster) -> bool:
+    """Return whether nothing is to be awaited, and no request has failed in the time that it took to find that out."""
+    now_ns = cluster.log.clock.now_ns()
+    if waits(History(cluster.log.complete_events(), cluster.topology), now_ns - _OVERDUE_NS, Until.END):
+        return False
+    return all(event.ok for event in cluster.log.events() if event.t_ns > now_ns and isinstance(event, Request))
 
 
 def settle(cluster: Cluster, until: Until, after: str = "steps", look: Callable[[], object] | None = None) -> bool:
