@@ -34,6 +34,8 @@ from fenceline.provision.inventory import inventory, script_environment
 
 #: The file on the first member through which a script's ssh reaches the other machines.
 SCRIPT_SSH_CONFIG = "/etc/ssh/ssh_config.d/fenceline.conf"
+#: Seconds between two checks that the machine which runs a script is still there.
+_ALIVE_S = 60
 _SCRIPT_FOLDER = "/root/provision"
 _PROGRESS_INTERVAL_S = 20.0
 _TAIL_LINES, _MAX_MESSAGE_CHARACTERS = 20, 6000
@@ -194,8 +196,10 @@ class Runner:
             f"mkdir -p {_SCRIPT_FOLDER} && cd {_SCRIPT_FOLDER} && tar -x --no-same-owner && "
             f"chmod +x {shlex.quote(call[-1])} && {shlex.join([*call, *self._provision.arguments])} </dev/null"
         )
+        # A busy machine may be silent for longer than the cluster's shared connections wait.
+        ssh = ["ssh", "-F", str(folder / SSH_CONFIG), "-oControlPath=none", f"-oServerAliveInterval={_ALIVE_S}"]
         with (folder / "inputs.tar").open("rb") as inputs:
-            return self._stream(["ssh", "-F", str(folder / SSH_CONFIG), first, line], os.environ, r"\S", inputs)
+            return self._stream([*ssh, "-oLogLevel=INFO", first, line], os.environ, r"\S", inputs)
 
     def _stream(
         self, command: Sequence[str], environment: Mapping[str, str], shown: str, stdin: IO[bytes] | None = None
