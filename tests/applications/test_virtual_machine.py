@@ -34,10 +34,10 @@ def http_request(port: int, request: str, within: float = WAIT_TIMEOUT_S) -> str
 
 
 @contextlib.contextmanager
-def running(folder, port, *qemu_options, cable=None):
+def running(folder, port, *qemu_options, cable=None, drive=""):
     """Run a machine from the disks in ``folder``. Its port 80 is ``port``, or its frames go to the socket ``cable``."""
     disks = [
-        f"file={folder / name},format=raw,if=virtio,readonly={readonly}"
+        f"file={folder / name},format=raw,if=virtio,readonly={readonly}{drive}"
         for name, readonly in (("image", "off"), ("host", "on"))
     ]
     qemu = subprocess.Popen(
@@ -133,6 +133,28 @@ def test_a_request_that_is_retransmitted_after_a_restart_is_not_executed_again(d
             request = b"POST /append HTTP/1.0\r\nContent-Length: 1\r\n\r\n7"
             flags.append(str(exchange(ours, request, flags="PA", seq=101, ack=acknowledged).flags))
     assert flags == ["FPA", "R"]
+
+
+@pytest.mark.integration
+def test_a_slow_read_of_the_ledger_holds_up_no_probe(disks):
+    from scapy.layers.inet import IP, TCP
+    from scapy.layers.l2 import Ether
+
+    with (disks / "image").open("r+b") as image:
+        image.seek(2048 * 512)
+        image.writelines(f"{number} host-01 {number}\n".encode().ljust(512, b"\0") for number in range(1, 1001))
+    (disks / "host").write_bytes(b"host-01\n".ljust(512, b"\0"))
+    addresses = Ether(src="52:54:00:00:00:01", dst="52:54:00:12:34:56") / IP(src="10.0.2.2", dst="10.0.2.15")
+    ours, theirs = socket.socketpair(type=socket.SOCK_DGRAM)
+    with ours, theirs, running(disks, None, cable=theirs, drive=",throttling.iops-read=10"):
+        ours.settimeout(WAIT_TIMEOUT_S)
+        ours.recv(2048)  # it announces its address
+        for port, path in ((1, "/ledger"), (1, "/ledger"), (2, "/")):
+            request = f"GET {path} HTTP/1.0\r\n\r\n".encode()
+            ours.send(bytes(addresses / TCP(sport=port, dport=80, flags="PA", seq=101, ack=1) / request))
+        replies = [Ether(ours.recv(2048))[TCP] for _ in range(2)]
+    assert [reply.dport for reply in replies] == [2, 1]
+    assert b"\r\n\r\n1 host-01 1\n2 host-01 2\n" in bytes(replies[1].payload)
 
 
 def qmp_command(monitor, name: str, arguments=None):

@@ -97,16 +97,16 @@ int ledger_append(u32 number, int sync)
 }
 
 /* Always reads the disk instead of a cached copy, because a second instance of this machine may have written there. */
-u32 ledger_text(char *text, u32 capacity)
+int ledger_read_chunk(u32 number, char **to, const char *end)
 {
-    char *to = text;
-    for (u32 sector = LEDGER_SECTOR; sector + CHUNK_SECTORS <= image_sectors; sector += CHUNK_SECTORS) {
-        transfer(image, READ, sector, chunk, sizeof chunk);
-        for (u32 i = 0; i < CHUNK_SECTORS; i++) {
-            if (!chunk[i * SECTOR] || to + SECTOR > text + capacity)
-                return to - text;
-            to = put_text(to, chunk + i * SECTOR);
-        }
+    u32 sector = LEDGER_SECTOR + number * CHUNK_SECTORS;
+    if (sector + CHUNK_SECTORS > image_sectors)
+        return 0;
+    transfer(image, READ, sector, chunk, sizeof chunk);
+    for (u32 i = 0; i < CHUNK_SECTORS; i++) {
+        if (!chunk[i * SECTOR] || *to + SECTOR > end)
+            return 0;
+        *to = put_text(*to, chunk + i * SECTOR);
     }
-    return to - text;
+    return 1;
 }

@@ -35,7 +35,7 @@ extern int image_is_readable;         /* set by host_name() */
 const char *settings(void);   /* the text that the host wrote into the image */
 extern u32 first_free_sector;  /* at boot; it is new after each boot that has written a record */
 int ledger_append(u32 number, int sync);
-u32 ledger_text(char *text, u32 capacity);
+int ledger_read_chunk(u32 number, char **to, const char *end);  /* advances *to; returns whether more may follow */
 
 void copy(void *to, const void *from, u32 length);
 u32 parse_number(const char **text);

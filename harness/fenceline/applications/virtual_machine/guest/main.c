@@ -1,8 +1,8 @@
 /* The guest program of a virtual machine resource: a minimal HTTP server for Fenceline's append workload.
 
    It runs without an operating system, so that it answers one second after power-on even under nested emulation,
-   where Linux would need a minute. It keeps no connection state, except for the one long response that is being
-   sent. It relies on the client's TCP to retransmit a request that got no response. */
+   where Linux would need a minute. It keeps no connection state, except for the one ledger that is being read
+   or sent. It relies on the client's TCP to retransmit a request that got no response. */
 #include "machine.h"
 
 enum { FRAMES = 64, FRAME_BYTES = 2048, VIRTIO_HEADER_BYTES = 10 };
@@ -29,7 +29,10 @@ static u32 address, sync, frames_queued, frames_completed;
 static u16 port;
 /* The one response that needs more than one segment. */
 static struct { struct frame peer; u32 base, length, sent, acked, progress_tick; } stream;
-static char text[MAX_RESPONSE_BYTES];
+static char text[MAX_RESPONSE_BYTES], body[MAX_RESPONSE_BYTES];
+/* The read of the ledger into body, while to is set. Other requests are answered between its chunks, because a read
+   can take seconds under nested emulation. The client then retransmits its request, which must not start another. */
+static struct { struct frame request; u32 length, chunks; char *to; } reading;
 
 static u16 swap16(u16 value) { return value << 8 | value >> 8; }
 static u32 swap32(u32 value) { return __builtin_bswap32(value); }
@@ -144,30 +147,19 @@ static int starts_with(const char *data, const char *prefix)
     return !*prefix;
 }
 
-/* A request must fit into one segment. */
-static void handle_request(struct frame *frame, const char *data, u32 length)
+/* Answer the request in frame, which has length bytes, with the first size bytes of body. */
+static void respond(const struct frame *frame, u32 length, int ok, const char *host, u32 size)
 {
-    static char body[MAX_RESPONSE_BYTES];
-    u32 size = 0;
-    const char *cursor = data, *host = host_name();
-    int ok = image_is_readable;
-    if (starts_with(data, "POST /append")) {
-        while (*cursor && !starts_with(cursor, "\r\n\r\n"))
-            cursor++;
-        if (!*cursor || !cursor[4])
-            return;  /* the body is missing: the client will retransmit the request as one segment */
-        cursor += 4;
-        ok = ok && ledger_append(parse_number(&cursor), sync);
-    } else if (starts_with(data, "GET /ledger"))
-        size = ledger_text(body, MAX_RESPONSE_BYTES - SECTOR);
-    char *to = put_text(text, ok ? "HTTP/1.0 200 x\r\nContent-Length: " : "HTTP/1.0 500 x\r\nContent-Length: ");
+    static char short_text[MAX_SEGMENT_BYTES];  /* text may belong to a response that is being sent */
+    char *start = size > MAX_SEGMENT_BYTES - 2 * SECTOR ? text : short_text;
+    char *to = put_text(start, ok ? "HTTP/1.0 200 x\r\nContent-Length: " : "HTTP/1.0 500 x\r\nContent-Length: ");
     to = put_text(put_number(to, size), "\r\nX-Node: ");
     to = put_text(put_text(to, host), "\r\n\r\n");
     copy(to, body, size);
-    size += to - text;
+    size += to - start;
     u32 sequence = swap32(frame->acknowledged), acknowledged = swap32(frame->sequence) + length;
     if (size <= MAX_SEGMENT_BYTES) {
-        send_tcp(frame, sequence, acknowledged, ACK | PUSH | FIN, text, size);
+        send_tcp(frame, sequence, acknowledged, ACK | PUSH | FIN, start, size);
         return;
     }
     copy(&stream.peer, frame, sizeof stream.peer);
@@ -177,6 +169,46 @@ static void handle_request(struct frame *frame, const char *data, u32 length)
     stream.sent = stream.acked = 0;
     stream.progress_tick = ticks;
     continue_stream();
+}
+
+static void continue_reading(void)
+{
+    if (ledger_read_chunk(reading.chunks++, &reading.to, body + MAX_RESPONSE_BYTES - 2 * SECTOR))
+        return;
+    const char *host = host_name();
+    respond(&reading.request, reading.length, image_is_readable, host, reading.to - body);
+    reading.to = 0;
+}
+
+static int is_same_segment(const struct frame *one, const struct frame *other)
+{
+    return one->source == other->source && one->source_port == other->source_port && one->sequence == other->sequence;
+}
+
+/* A request must fit into one segment. */
+static void handle_request(struct frame *frame, const char *data, u32 length)
+{
+    if (starts_with(data, "GET /ledger")) {
+        int is_being_read = reading.to && is_same_segment(frame, &reading.request);
+        if (!is_being_read && !(stream.acked < stream.length && is_same_segment(frame, &stream.peer))) {
+            copy(&reading.request, frame, sizeof reading.request);
+            reading.length = length;
+            reading.chunks = 0;
+            reading.to = body;
+        }
+        return;
+    }
+    const char *cursor = data, *host = host_name();
+    int ok = image_is_readable;
+    if (starts_with(data, "POST /append")) {
+        while (*cursor && !starts_with(cursor, "\r\n\r\n"))
+            cursor++;
+        if (!*cursor || !cursor[4])
+            return;  /* the body is missing: the client will retransmit the request as one segment */
+        cursor += 4;
+        ok = ok && ledger_append(parse_number(&cursor), sync);
+    }
+    respond(frame, length, ok, host, 0);
 }
 
 /* A SYN cookie (RFC 4987, 3.6). Without it, a request that an earlier boot has executed would be executed again when
@@ -250,7 +282,7 @@ static int has_work(void)
     struct queue *queue = &nic->queues[0];
     int is_retransmit_check_due = stream.acked < stream.length && ticks != previous_ticks;
     previous_ticks = ticks;
-    return is_retransmit_check_due || queue->used[1] != queue->used_consumed;
+    return reading.to || is_retransmit_check_due || queue->used[1] != queue->used_consumed;
 }
 
 void main(void)
@@ -279,10 +311,12 @@ void main(void)
         host_changed = 0;
         machine_wait(has_work);
         struct used *used;
-        while ((used = queue_next_used(&nic->queues[0]))) {
+        for (int i = 0; i < FRAMES && (used = queue_next_used(&nic->queues[0])); i++) {
             handle_frame(received[used->id] + VIRTIO_HEADER_BYTES);
             queue_submit(nic, 0, used->id);
         }
+        if (reading.to)
+            continue_reading();
         if (stream.acked < stream.length && ticks - stream.progress_tick > 5) {  /* no progress: retransmit */
             stream.sent = stream.acked;
             stream.progress_tick = ticks;
