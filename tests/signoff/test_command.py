@@ -102,6 +102,22 @@ def test_the_plan_has_outlines_tests_in_python_and_what_the_settings_deselect(ow
 
 
 @pytest.mark.integration
+@pytest.mark.parametrize(
+    ("file", "text"),
+    [
+        ("pytest.ini", "[pytest]\naddopts = --ignore=features/more\n"),
+        ("pytest.ini", "[pytest]\ntestpaths = features/*.*\n"),
+        ("conftest.py", "collect_ignore_glob = ['*more.feature']\n"),
+    ],
+)
+def test_no_setting_hides_a_feature_from_the_plan(own, file, text):
+    (own / "features/more").mkdir()
+    (own / "features/more/more.feature").write_text(FEATURE.replace("HA-1", "HIDDEN"))
+    (own / file).write_text(text)
+    assert sum("HIDDEN" in scenario.requirements for scenario in collect_scenarios(own)) == 1
+
+
+@pytest.mark.integration
 def test_the_runs_that_pytest_saves_match_the_plan_until_a_scenario_changes(own):
     def assessed():
         assessment = assess(subject_of(own, *collect_scenarios(own), name="web-iscsi"), runs)

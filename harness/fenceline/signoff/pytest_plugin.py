@@ -33,6 +33,21 @@ def pytest_configure(config: pytest.Config) -> None:
     # A real cluster records its own refusals.
     if config.getoption("--signoff-only") and not hasattr(config, "workerinput") and option(config, "driver") != ATTACH:
         config.pluginmanager.register(_SkipRecorder(runs_dir(config)))
+    if config.getoption("--signoff-plan") and (features := project_of(config).root / "features").is_dir():
+        config.args.append(str(features))
+        config.pluginmanager.register(_WholeFolder(features))
+
+
+class _WholeFolder:
+    """Lets no setting hide anything in ``folder`` from the collection."""
+
+    def __init__(self, folder: Path) -> None:
+        self._folder = folder
+
+    @pytest.hookimpl(tryfirst=True)
+    def pytest_ignore_collect(self, collection_path: Path) -> bool | None:
+        is_hidden = collection_path.name.startswith((".", "__pycache__"))
+        return False if collection_path.is_relative_to(self._folder) and not is_hidden else None
 
 
 class _SkipRecorder:

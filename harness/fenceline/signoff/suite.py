@@ -66,7 +66,7 @@ PLAN = TypeAdapter(list[PlannedScenario])
 
 
 def collect_scenarios(project: Path) -> list[PlannedScenario]:
-    """Return all scenarios of ``project``, also those that its settings deselect.
+    """Return all scenarios of ``project``, also those that its settings deselect, or ignore in features/.
 
     Raises:
         FencelineError: If pytest cannot collect them.
