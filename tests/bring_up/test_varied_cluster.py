@@ -32,7 +32,7 @@ def test_a_setting_that_one_member_lacks_had_no_effect(tokens, problem):
     [
         ("had /etc/a\nsame /etc/a", "/etc/a had this content already"),
         ("had /etc/a\nlost 0", "was replaced or hidden"),
-        ("", "no machine has /etc/a"),
+        ("", "no machine had /etc/a, and nothing has read it"),
     ],
 )
 def test_a_file_that_was_the_same_or_is_gone_had_no_effect(notes, problem):
@@ -55,9 +55,10 @@ def test_the_message_about_a_command_leaves_out_its_arguments():
 
 
 @pytest.mark.parametrize("settings", [["/etc/conf.d/a=b"], ["/opt/check=b", "/etc/conf.d/a=run /opt/check"]])
-def test_a_new_file_counts_if_something_may_read_it(settings):
-    varied = VariedCluster(Members(*settings))
-    assert varied.apply() is None
+def test_a_new_file_counts_only_if_it_was_read_or_is_named_by_one_that_was(settings):
+    VariedCluster(Members(*settings, notes="read /etc/conf.d/a")).apply()
+    with pytest.raises(FaultError, match="/etc/conf.d/a, and nothing has read it"):
+        VariedCluster(Members(*settings)).apply()
 
 
 def test_a_member_command_runs_on_every_member():

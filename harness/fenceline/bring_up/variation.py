@@ -50,7 +50,9 @@ class VariedCluster:
             file = shlex.quote(path)
             lines += [
                 f"[ -e {file} ] && echo had {file} >>{_WRITTEN}; cmp -s {new} {file} && echo same {file} >>{_WRITTEN}",
+                f"[ -e {file} ] || mount -o remount,atime,relatime /",  # the access time shows whether it is read
                 overwrite_command(new, path, text),
+                f"touch -a -d @0 {file}",
             ]
         if lines:
             reload = ["systemctl daemon-reload"] if any("/systemd/" in line for line in lines) else []
@@ -100,8 +102,9 @@ class VariedCluster:
             if not (files := self._files(node, self._cluster.bmc_password)):
                 continue
             checks = (
-                f"cmp -s {_FOLDER}/{number} {shlex.quote(path)} || echo lost {number}"
-                for number, path in enumerate(files)
+                f"[ $(stat -c %X {file}) = 0 ] || echo read {file}; "
+                f"cmp -s {_FOLDER}/{number} {file} || echo lost {number}"
+                for number, file in enumerate(map(shlex.quote, files))
             )
             lines = self._cluster.session(node).run("\n".join([f"cat {_WRITTEN}", *checks])).out.splitlines()
             for path in (path for number, path in enumerate(files) if f"lost {number}" in lines):
@@ -110,15 +113,15 @@ class VariedCluster:
         for path in dict.fromkeys(place[place.index("/") :] for place in self._variation.files):
             if 0 < notes.count(f"had {path}") == notes.count(f"same {path}"):
                 raise FaultError(f"{NO_EFFECT}: {path} had this content already")
-            if f"had {path}" not in notes and not self._may_be_read(path):
-                raise FaultError(f"{NO_EFFECT}: no machine has {path}, and nothing refers to it: check the path")
+            if {f"had {path}", f"read {path}"}.isdisjoint(notes) and not self._is_named(path):
+                raise FaultError(f"{NO_EFFECT}: no machine had {path}, and nothing has read it: check its name")
 
-    def _may_be_read(self, new_path: str) -> bool:
-        """Return whether a new file is in a folder of drop-ins, or the rest of the variation names it."""
+    def _is_named(self, new_path: str) -> bool:
+        """Return whether the rest of the variation names a new file, which may then be read later."""
         file, variation = PurePosixPath(new_path), self._variation
         texts = [text for place, text in variation.files.items() if not place.endswith(new_path)]
         texts += [*map(str, variation.settings.values()), *variation.commands, *variation.member_commands]
-        return file.parent.name.endswith((".d", "-enabled")) or any(file.name in text for text in texts)
+        return any(file.name in text for text in texts)
 
     def _check_description(self, before: Settings) -> None:
         """Raise FaultError if a command has changed a setting on which the judge depends."""
