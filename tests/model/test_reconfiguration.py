@@ -183,6 +183,14 @@ def test_keepalived_s_files_are_edited_where_the_setting_is(own):
     assert changed_lines(topology) == ["-  advert_int 5", "+  advert_int 1", "-  interval 9", "+  interval 2"]
 
 
+def test_the_interval_of_a_check_means_the_same_in_a_variation_as_in_the_description(own):
+    text = VRRP + "vrrp_script slow {\n  interval 5\n  fall 2\n}\n"
+    assert "+  interval 2" in changed_lines(keepalived(own, "stack.check_interval=4s", text=text))
+    assert keepalived(own, "config.keepalived.vrrp_script.slow.interval=7", text=text).stack.check_interval == 14
+    with pytest.raises(TopologyError, match="times its fall, 2"):
+        keepalived(own, "stack.check_interval=3s", text=text)
+
+
 def test_keepalived_gets_a_new_check_before_the_instance_that_tracks_it(own):
     settings = {"vrrp_script.web.script": "/usr/bin/pgrep -x nginx", "vrrp_instance.VI_1.track_script": "web, chk"}
     topology = keepalived(own, *(f"config.keepalived.{name}={value}" for name, value in settings.items()))

@@ -38,7 +38,7 @@ monitor-slow:
   purpose: The interval and `fall` keep one failed check from moving the address.
   try:
   - {stack.check_interval: at most 1s, "stack.track_scripts.*.interval": at most 1s, "stack.track_scripts.*.fall": 2,
-     "*.vrrp_script.*.fall": at most 2}
+     "*.vrrp_script.*.interval": at most 1s, "*.vrrp_script.*.fall": at most 2}
 check-failed:
   is_symptom: true
   purpose: A low `fall` moves the address sooner.

@@ -73,15 +73,17 @@ class KeepalivedConfiguration(Configuration):
         if path == "stack.preempt_delay" and instances:
             return {f"{each}.preempt_delay": f"{stack.preempt_delay:g}" for each in instances}
         if path == "stack.check_interval" and scripts:
-            return {f"{each}.interval": f"{stack.check_interval:g}" for each in scripts}
+            return {f"{each}.interval": _interval(stack.check_interval, stated, each) for each in scripts}
         if path == "stack.check_weight" and scripts:
             return {f"{each}.weight": str(stack.check_weight) for each in scripts}
         return None
 
     def described(self, settings: Mapping[str, str]) -> dict[str, Any]:
-        texts = (value for name, value in settings.items() if name.endswith(".advert_int"))
-        intervals_s = [float(text) for text in texts if re.fullmatch(r"[0-9]{1,3}(\.[0-9]{1,6})?", text)]
-        return {"stack.advert_interval": format_duration(max(intervals_s, default=1.0) or 1.0)} if settings else {}
+        adverts_s = (_number(settings, name) for name in settings if name.endswith(".advert_int"))
+        scripts = {name.rpartition(".")[0] for name in settings if name.startswith("vrrp_script.")}
+        checks_s = [_number(settings, f"{each}.interval") * _number(settings, f"{each}.fall") for each in scripts]
+        values_s = {"advert_interval": max(adverts_s, default=1.0), "check_interval": max([1.0, *checks_s])}
+        return {f"stack.{name}": format_duration(value) for name, value in values_s.items()} if settings else {}
 
     def edited_files(self, settings: Mapping[str, str], files: Files) -> dict[str, str]:
         edited = {path: files[path] for path in _used(files)}
@@ -101,6 +103,23 @@ class KeepalivedConfiguration(Configuration):
             if f"vrrp_script.{script}" not in _prefixes(edited, "vrrp_script"):
                 raise ValueError(f"keepalived.conf has no vrrp_script {script}: also set vrrp_script.{script}.script")
         return edited
+
+
+def _number(settings: Mapping[str, str], name: str) -> float:
+    """Return an interval or a ``fall``. The default of each is 1."""
+    text = settings.get(name, "")
+    return (float(text) or 1.0) if re.fullmatch(r"[0-9]{1,4}(\.[0-9]{1,6})?", text) else 1.0
+
+
+def _interval(check_s: float, stated: Mapping[str, str], script: str) -> str:
+    """Return the interval with which ``script`` notices a failure within ``check_s``."""
+    fall = _number(stated, f"{script}.fall")
+    if check_s % fall:
+        raise ValueError(
+            f"stack.check_interval: is the interval of {script} times its fall, {fall:g}: give a multiple of that, or "
+            f"set config.keepalived.{script}.interval"
+        )
+    return f"{check_s / fall:g}"
 
 
 def _settings(block: Statement) -> Iterator[tuple[str, str]]:
