@@ -6,6 +6,7 @@ can be embedded in other reports, such as Allure's.
 
 from __future__ import annotations
 
+import re
 from collections.abc import Callable
 from pathlib import Path
 from typing import Any
@@ -63,6 +64,7 @@ def _verdict_style(verdict: str) -> str:
 def _differences() -> list[tuple[str, list[str]]]:
     """Return (heading, entries) for each section of the documentation's page on how a node differs from a real one."""
     page = (Path(__file__).parents[1] / "docs/reference/differences.md").read_text()
+    page = re.sub(r"\[([^]]*)]\([^)]*\)", r"\1", page)
     sections = (section.replace("`", "").splitlines() for section in page.split("\n## ")[1:])
     return [(heading, [line.removeprefix("- ") for line in lines if line]) for heading, *lines in sections]
 

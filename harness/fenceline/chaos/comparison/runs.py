@@ -70,13 +70,13 @@ class Session:
         if not due:
             return
         self.folder.mkdir(parents=True, exist_ok=True)
-        # Variations would distort the project's history, and pytest's list of the last failures.
-        output = [f"--fenceline-runs-dir={self.folder}", f"--fenceline-history={self.folder / NAME}"]
-        output += ["-o", f"cache_dir={self.folder / '.pytest_cache'}", "--no-summary"]
-        with tempfile.NamedTemporaryFile("w", prefix="fenceline-") as records:
-            json.dump({each: str(self._record(each)) for each in due}, records)
-            records.flush()
-            run_pytest([*_OPTIONS, f"--fenceline-record={records.name}", *output, *self.options, *self.selection])
+        # Variations would distort any history, and pytest's list of the last failures.
+        with tempfile.TemporaryDirectory(prefix="fenceline-") as scratch:
+            output = [f"--fenceline-runs-dir={self.folder}", f"--fenceline-history={Path(scratch, NAME)}"]
+            output += ["-o", f"cache_dir={self.folder / '.pytest_cache'}", "--no-summary"]
+            records = Path(scratch, "records.json")
+            records.write_text(json.dumps({each: str(self._record(each)) for each in due}))
+            run_pytest([*_OPTIONS, f"--fenceline-record={records}", *output, *self.options, *self.selection])
 
     def results(self, scenario: str) -> list[Run]:
         """Return the runs of ``scenario``. There is at least one, which may be missing."""
