@@ -286,3 +286,7 @@ def test_incoming_machine_counts_as_running_only_after_resume(tmp_path):
             monitor.sendall(b'{"event": "RESUME"}\n')
             assert reports.get(timeout=WAIT_TIMEOUT_S) is True
         assert reports.get(timeout=WAIT_TIMEOUT_S) is False
+
+
+def test_an_emulated_machine_is_probed_less_often_than_a_process():
+    assert (GUEST.probe_interval_s, load_topology("web-iscsi").services["web"].probe_interval_s) == (0.05, None)

@@ -17,6 +17,7 @@ from fenceline.model.login import DEFAULT_LOGIN, Login
 from fenceline.model.storage import storage_kinds, with_disk_fields
 from fenceline.model.strict import GuestPath, Mountpoint, Name, NodeName, ServiceMountpoint, SingleLine, Strict
 from fenceline.model.units import DecisecondSetting, Duration
+from fenceline.model.virtual_machines import PROBE_INTERVAL_S, is_virtual_machine
 
 
 class Vip(Strict):
@@ -419,7 +420,8 @@ class Service(Strict):
     @property
     def probe_interval_s(self) -> float | None:
         """Seconds between two probes, or None for the protocol's default."""
-        return self.daemon.probe_interval if self.daemon else None
+        usual_s = PROBE_INTERVAL_S if is_virtual_machine(self) else None
+        return (self.daemon.probe_interval or usual_s) if self.daemon else None
 
     @property
     def records(self) -> Records | None:

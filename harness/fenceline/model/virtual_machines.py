@@ -2,18 +2,18 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, cast
+from typing import Any
 
 from fenceline.model.topology_view import ServiceView, TopologyView
-
-if TYPE_CHECKING:
-    from fenceline.model.service import Daemon
 
 AGENT = "ocf:heartbeat:VirtualDomain"
 #: The packages that a node needs to run virtual machines.
 PACKAGES = frozenset({"libvirt-clients", "libvirt-daemon", "libvirt-daemon-driver-qemu", "qemu-system-x86"})
 #: The memory that a node needs for QEMU and libvirtd on top of the usual software, in bytes.
 MIN_MEMORY_BYTES = 512 * 2**20
+#: Seconds between two probes. The machine is emulated inside a node, and needs 20 ms or more for a reply. At the usual
+#: rate the probes took the node's whole CPU, which delayed its reports and so widened the error bounds.
+PROBE_INTERVAL_S = 0.05
 
 
 def is_virtual_machine(service: ServiceView) -> bool:
@@ -41,7 +41,7 @@ def virtual_machine_problems(topology: TopologyView) -> list[str]:
                 f"{path}: a virtual machine needs exactly one vip, which is its address, and one daemon, which runs "
                 "in it"
             )
-        daemon = cast("Daemon", service.daemon)
+        daemon: Any = service.daemon
         # The virtual machine has no operating system, so it can run only "ledger", Fenceline's own test application.
         if not daemon.daemon_kind.runs_bare or not daemon.document_root:
             problems.append(
