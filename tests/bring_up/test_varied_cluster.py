@@ -66,7 +66,7 @@ def test_a_member_command_runs_on_every_member():
     assert members.state == 2
 
 
-@pytest.mark.xfail(strict=True, reason="nothing observes which files the software reads")
+@pytest.mark.xfail(strict=True, reason="an old file may be read only later, so it counts before anything reads it")
 def test_a_file_that_exists_but_that_nothing_reads_had_no_effect():
     path = "/etc/haproxy/haproxy.cfg"  # web-iscsi runs no HAProxy
     with pytest.raises(FaultError):
