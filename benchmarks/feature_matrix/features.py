@@ -17,6 +17,8 @@ _FAILOVER = (_POWER_CUT, f'Then "{SERVICE}" relocates to the standby within 30 s
 _ADDRESS = "192.168.50.200"
 #: With adverts every 2 s a failover takes 4.8 s or more, and with adverts every second at most 3.7 s.
 _FASTER, _TIGHT_BUDGET_S = "stack.advert_interval=1s", 4.5
+#: tune adds the scatter of its three runs as a margin, which is up to one interval.
+_RTO_S = 5
 #: Each node keeps its own records, so a failover loses them.
 _RECORDS = {
     "write": {"command": "echo @record@ >>/var/records"},
@@ -70,7 +72,7 @@ def variation(kind: Kind, project: Project) -> None:
 def tune(kind: Kind, project: Project) -> None:
     """It proposes the interval that meets the RTO."""
     noise = ("--pause=1s", "--loss=0", "--cpu=0", "--disk-delay=0")
-    options = (f"--rto={_TIGHT_BUDGET_S}s", f"--vary={_FASTER}", "--seeds=1", "--jobs=1", *noise)
+    options = (f"--rto={_RTO_S}s", f"--vary={_FASTER}", "--seeds=1", "--jobs=1", *noise)
     project.fenceline("tune", project.topology, *options, shows=r"(?m)^ *\+ *(advert_int 1|stack.advert_interval: 1s)$")
 
 
