@@ -102,6 +102,17 @@ def returned(log: Log, t: float) -> Log:
             PASS,
         ),
         (
+            "each calls the other outdated",
+            lambda log: disk(
+                disk(log.fault(10, "drbd-link-cut", impact=CUT), 12, "UpToDate", SECOND, "Outdated"),
+                12.1,
+                "UpToDate",
+                FIRST,
+                "Outdated",
+            ),
+            FAIL,
+        ),
+        (
             "behind according to the source, and synchronized since",
             lambda log: disk(
                 disk(log.fault(10, "drbd-link-cut", impact=CUT), 12, "UpToDate", FIRST, "Outdated"),

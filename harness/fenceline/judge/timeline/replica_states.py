@@ -55,7 +55,9 @@ class ReplicaStates:
         connect_intervals_ns = {drbd.name: round(drbd.connect_int * SECOND) for drbd in topology.storage.drbd}
         for key in self.disks | self.peer_views:
             node, resource = key
-            states = {self.disks.get(key), self.peer_views.get(key)}
+            # Replicas that all call each other outdated have each gone on alone, so none was kept from running.
+            is_split = all(self.peer_views.get((each, resource)) == _OUTDATED for each in topology.cluster_nodes)
+            states = {self.disks.get(key), None if is_split else self.peer_views.get(key)}
             services = common_impacts.services_on(topology, resource)
             if _OUTDATED not in states:
                 self.can_sync_since_ns.pop(key, None)
