@@ -126,7 +126,7 @@ def _limits(assessment: Assessment) -> Iterator[str]:
     if runs and (parts := list(parts_never_lost(topology, runs))):
         yield f"No scenario took away: {_listed(parts, 6)}."
     if unobservable := {result.check for run in runs for result in run.judgement.results if result.is_unobservable}:
-        yield f"Invariants that cannot be observed there, such as the durability of writes: {len(unobservable)}."
+        yield f"Invariants that cannot be observed there: {len(unobservable)}."
     if differences := not_tested(assessment):
         yield f"Not tested: {_listed(differences)}."
     if conditions := [text for run in runs for text in run.initial_conditions]:
