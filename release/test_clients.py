@@ -7,10 +7,13 @@ import sys
 from pathlib import Path
 
 import pytest
+import yaml
 
+from benchmarks.attach.site import FENCELINE
 from fenceline.diagnosis.result_text import worst_failover
 from fenceline.judge import History, judge, load_run
 from fenceline.judge.expectations.decision import outcomes
+from fenceline.model.load import merged
 from fenceline.model.verdict import Judgement, Verdict
 
 SHOPDB = Path(__file__).with_name("cases") / "provision" / "shopdb"
@@ -80,6 +83,34 @@ def test_a_resync_of_ten_times_the_data_takes_longer():
         return (outcome.observation.at_ns - expectation.since_ns) / 1e9
 
     assert resync_s("100M") > 2 * resync_s("10M")
+
+
+@pytest.mark.parametrize(
+    ("topology", "service", "count", "expected"),
+    [
+        ("pgsql-patroni", "pgsql", "psql -U postgres -Atc 'select count(*) from pgbench_accounts'", "^100000$"),
+        ("mariadb-galera", "mysql", "mysql -Ne 'select count(*) from fenceline.data'", "^15729$"),
+        ("redis-sentinel", "redis", "redis-cli --scan --pattern 'fenceline:data:*' | wc -l", "^15729$"),
+        ("web-iscsi", "web", "cat /srv/www/fenceline-data/* | wc -c", "^15728640$"),
+    ],
+    ids=["patroni", "galera", "redis", "files"],
+)
+def test_the_data_is_there_after_a_failover(topology, service, count, expected):
+    steps = POWER_CUT.format(service=service)
+    steps += f'And the output of "{count}" on the standby contains "{expected}" within 10 seconds\n'
+    judgement, _ = run(topology, service, {"services": {service: {"data": "15M"}}}, steps)
+    assert judgement.verdict is Verdict.PASS
+
+
+def test_tune_runs_the_workload():
+    shutil.copy(Path(__file__).parents[1] / "benchmarks/feature_matrix/inputs/generated.yaml", "pair.yaml")
+    topology = yaml.safe_load(Path("pair.yaml").read_text())
+    topology = merged(topology, {"nodes": CLIENT, "workloads": {"h2load": {"rate": 20}}})
+    Path("pair.yaml").write_text(yaml.safe_dump(topology, sort_keys=False))
+    options = ["--rto=12s", "--pause=1s", "--loss=0", "--cpu=0", "--disk-delay=0", "--seeds=1", "--output=tune"]
+    subprocess.run([FENCELINE, "tune", "pair.yaml", *options], timeout=1800, check=True)
+    verdicts = [json.loads(path.read_text()) for path in Path("tune").glob("*/episodes/*/*/verdict.json")]
+    assert verdicts and all(verdict["workloads"] for verdict in verdicts)
 
 
 def test_a_brownout_that_interrupts_no_probe_fails_the_throughput():
