@@ -202,13 +202,24 @@ def test_pacemaker_on_the_stand_in(stand_in):
 
 def test_the_proposal_for_a_patroni_playbook_meets_the_rto_once_it_is_in_the_playbook():
     copy(CASES / "patroni-by-playbook", "db")
-    output = run(FENCELINE, "tune", "db", "--rto=32s", "--seeds=3", "--output=reports/tune")
+    output = run(FENCELINE, "tune", "db", "--rto=32s", "--output=reports/tune")
     (command,) = re.findall(r"patronictl edit-config .*", output)
     playbook = Path("playbook/site.yml")
     for name, value in re.findall(r"--set (\w+)=(\d+)", command):
         playbook.write_text(re.sub(rf"(?m)^( +{name}): \d+$", rf"\1: {value}", playbook.read_text()))
     assert "1 passed" in cut_power("db", "pgsql", 32)
     assert load_run(latest_run())[1].stack.ttl < 30
+
+
+def test_the_proposal_for_a_keepalived_playbook_meets_the_rto_once_it_is_in_the_playbook():
+    copy(CASES / "keepalived-by-playbook", "web")
+    template = Path("templates/keepalived.conf.j2")
+    template.write_text(template.read_text().replace("advert_int 1", "advert_int 4").replace("    fall 2\n", ""))
+    proposal = dict(re.findall(r"(?m)^ *\+ *(advert_int|timeout) (\S+)$", run(FENCELINE, "tune", "web", "--rto=9s")))
+    text = template.read_text().replace("advert_int 4", f"advert_int {proposal['advert_int']}")
+    template.write_text(text.replace("interval 2\n", f"interval 2\n    timeout {proposal['timeout']}\n"))
+    assert "1 passed" in cut_power("web", "web", 9)
+    assert load_run(latest_run())[1].stack.check_timeout > 2
 
 
 def test_a_text_probe_reads_zookeeper():

@@ -72,7 +72,14 @@ def variation(kind: Kind, project: Project) -> None:
 def tune(kind: Kind, project: Project) -> None:
     """It proposes the interval that meets the RTO."""
     noise = ("--pause=1s", "--loss=0", "--cpu=0", "--disk-delay=0")
-    options = (f"--rto={_RTO_S}s", f"--vary={_FASTER}", "--seeds=1", "--jobs=1", *noise)
+    options = (
+        f"--rto={_RTO_S}s",
+        f"--vary={_FASTER}",
+        "--vary=stack.check_timeout=2s",
+        "--seeds=1",
+        "--jobs=1",
+        *noise,
+    )
     project.fenceline("tune", project.topology, *options, shows=r"(?m)^ *\+ *(advert_int 1|stack.advert_interval: 1s)$")
 
 

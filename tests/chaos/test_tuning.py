@@ -15,7 +15,7 @@ from fenceline.chaos.findings.finding import Finding, Violation
 from fenceline.chaos.outcome import Failover, Outcome, Reaction
 from fenceline.chaos.schedule import Schedule, topology_of
 from fenceline.chaos.tuning import report
-from fenceline.chaos.tuning.candidates import TuningError, named
+from fenceline.chaos.tuning.candidates import TuningError, by_timeout, named
 from fenceline.chaos.tuning.search import Tuning, UndecidedError
 from fenceline.cli import main, make_parser
 from fenceline.cli.commands.tune import _real_time_folder, _tuning
@@ -24,6 +24,7 @@ from fenceline.judge.timeline.history import History
 from fenceline.model.load import load_topology
 from fenceline.model.units import parse_duration
 from fenceline.model.verdict import Incident, Verdict
+from fenceline.stacks.keepalived.config import keepalived_conf
 from tests.judge.logs import A, B, Log, ns
 
 Change = Callable[[Schedule, Outcome], Outcome]
@@ -279,6 +280,16 @@ def test_of_values_that_do_equally_well_the_longest_is_proposed():
 
 def test_a_watchdog_limits_the_safe_pause():
     assert tuning_of("--rto", "30s", topology="web-iscsi-sbd").candidate(("stack.token=4s",)).safe_pause_s == 4
+
+
+def test_a_check_that_fails_at_its_first_timeout_limits_the_safe_pause_until_tune_lengthens_it():
+    tuning = tuning_of("--rto", "30s", topology="haproxy-keepalived")
+    assert tuning.candidate(("stack.advert_interval=5s",)).safe_pause_s == 0.5
+    candidates = by_timeout(tuning.candidate(()).topology, False, pause_s=2)
+    assert all("stack.check_timeout=3s" in settings for settings in candidates)
+    longer = tuning.candidate(("stack.advert_interval=5s", "stack.check_timeout=3s"))
+    assert longer.safe_pause_s == 2.5 and keepalived_conf(longer.topology, "lb1").count("    timeout 3\n") == 1
+    assert tuning.candidate(("stack.advert_interval=5s", "stack.check=process")).safe_pause_s == 10
 
 
 def test_a_resource_may_be_varied_beside_one_with_files():

@@ -191,6 +191,12 @@ def test_the_interval_of_a_check_means_the_same_in_a_variation_as_in_the_descrip
         keepalived(own, "stack.check_interval=3s", text=text)
 
 
+def test_only_the_checks_whose_first_failure_counts_get_the_timeout(own):
+    text = VRRP + "vrrp_script patient {\n  interval 1\n  fall 2\n}\n"
+    assert changed_lines(keepalived(own, "stack.check_timeout=12s", text=text)) == ["+  timeout 12"]
+    assert keepalived(own, "config.keepalived.vrrp_script.patient.fall=1", text=text).stack.check_timeout == 1
+
+
 def test_keepalived_gets_a_new_check_before_the_instance_that_tracks_it(own):
     settings = {"vrrp_script.web.script": "/usr/bin/pgrep -x nginx", "vrrp_instance.VI_1.track_script": "web, chk"}
     topology = keepalived(own, *(f"config.keepalived.{name}={value}" for name, value in settings.items()))

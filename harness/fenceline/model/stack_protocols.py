@@ -123,6 +123,17 @@ class ChecksServices(Protocol):
 
 
 @runtime_checkable
+class HasFatalChecks(Protocol):
+    """A stack in which a health check moves the service if it times out once, as it does in a pause of its node."""
+
+    def pause_limit_s(self, topology: TopologyView) -> float:
+        """Return the longest pause that a running check outlasts, or infinity."""
+
+    def with_pause(self, pause_s: float) -> dict[str, float]:
+        """Return the fields, in seconds, with which the checks outlast a pause of ``pause_s``, for ``tune``."""
+
+
+@runtime_checkable
 class HasLiveSettings(Protocol):
     @classmethod
     def live_settings(cls, session: Any, document: Mapping[str, Any]) -> str:

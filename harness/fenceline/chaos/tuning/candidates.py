@@ -8,7 +8,7 @@ import re
 from collections.abc import Mapping, Sequence
 
 from fenceline.core.errors import FencelineError
-from fenceline.model.stack_protocols import fields_for_timeout
+from fenceline.model.stack_protocols import HasFatalChecks, fields_for_timeout
 from fenceline.model.storage import storage_kinds_in
 from fenceline.model.topology import Topology
 from fenceline.model.units import format_duration, parse_duration
@@ -43,8 +43,14 @@ def waits_for_storage(phases_s: Mapping[str, float]) -> bool:
     return sum(phases_s.get(name, 0.0) for name in _STORAGE_PHASES) >= _LONG_SHARE * sum(phases_s.values())
 
 
-def by_timeout(topology: Topology, with_storage: bool) -> dict[Settings, float]:
-    """Return the candidates with their timeouts in seconds, shortest first. The storage's are at most as long."""
+def by_timeout(topology: Topology, with_storage: bool, pause_s: float = 0.0) -> dict[Settings, float]:
+    """Return the candidates with their timeouts in seconds, shortest first. The storage's are at most as long.
+
+    In each, the health checks outlast a pause of ``pause_s``.
+    """
+    stack, for_pause = topology.stack, {}
+    if isinstance(stack, HasFatalChecks) and stack.pause_limit_s(topology) < pause_s:
+        for_pause = {f"stack.{name}": value for name, value in stack.with_pause(pause_s).items()}
     kinds = storage_kinds_in(topology) if with_storage else ()
     candidates: dict[Settings, float] = {}
     for timeout_s in _TIMEOUTS_S:
@@ -53,7 +59,7 @@ def by_timeout(topology: Topology, with_storage: bool) -> dict[Settings, float]:
             continue
         for kind in kinds:
             values_s |= kind.with_timeout(topology, timeout_s)
-        candidates.setdefault(_changes(topology, values_s), timeout_s)
+        candidates.setdefault(_changes(topology, values_s | for_pause), timeout_s)
     return candidates
 
 

@@ -14,6 +14,7 @@ from fenceline.chaos.schedule import ACTIVE_NODE_NOW, Action, Schedule, topology
 from fenceline.chaos.topology_key import topology_key
 from fenceline.faults.parameters import LUN
 from fenceline.model.fencing import SBD
+from fenceline.model.stack_protocols import HasFatalChecks
 from fenceline.model.topology import Topology
 from fenceline.scenario.roles import assign_roles
 
@@ -81,10 +82,12 @@ class CandidateTrials:
 
     @property
     def safe_pause_s(self) -> float:
-        """The longest pause that causes no failover whenever it begins, by the timeouts of the stack and of SBD."""
+        """The longest pause that causes no failover whenever it begins, by all the timeouts of the cluster."""
         fencing = self.topology.fencing
         watchdog_s = fencing.required_sbd.watchdog_timeout - _SBD_LOOP_S if SBD in fencing.devices else math.inf
-        return max(0.0, min(self.topology.stack.safe_pause_s, watchdog_s))
+        stack = self.topology.stack
+        checks_s = stack.pause_limit_s(self.topology) if isinstance(stack, HasFatalChecks) else math.inf
+        return max(0.0, min(stack.safe_pause_s, watchdog_s, checks_s))
 
     def power_cut(self, number: int, count: int) -> Trial:
         """Return the run ``number`` of ``count`` power cuts, which start from one formed cluster.

@@ -159,7 +159,7 @@ class Tuning:
                 return
 
     def _ladder(self, with_storage: bool) -> dict[float, Settings]:
-        candidates = by_timeout(self.candidate(()).topology, with_storage)
+        candidates = by_timeout(self.candidate(()).topology, with_storage, self.demand.pause_s)
         return {timeout_s: settings for settings, timeout_s in candidates.items() if self.is_valid(settings)}
 
     def _next_timeout_s(self, timeouts_s: Sequence[float], ladder: dict[float, Settings]) -> float:

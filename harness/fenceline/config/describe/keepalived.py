@@ -104,7 +104,16 @@ class KeepalivedCluster:
             "adverts_on": "service" if instance.option("interface") in ("", self.interface) else "heartbeat",
             "check_interval": format_duration(max(1.0, slowest_check_s(self.config))),
             "preempt_delay": format_duration(min(delay_s, 1000.0)),
-        }
+        } | self._check_timeout()
+
+    def _check_timeout(self) -> dict[str, str]:
+        """Return the field for the shortest timeout of a script whose first failure counts, if there is one."""
+        timeouts_s = []
+        for script in (script for file in self.config.keepalived for script in file.root.all("vrrp_script")):
+            fall, timeout = script.last("fall"), script.last("timeout") or script.last("interval")
+            if fall is None or fall.value == "1":
+                timeouts_s.append(parse_seconds(timeout.value if timeout else "") or 1.0)
+        return {"check_timeout": format_duration(max(1.0, min(timeouts_s)))} if timeouts_s else {}
 
     def _services(self) -> Iterator[tuple[str, dict[str, Any]]]:
         """Yield a service for each sync group, and for each observed instance that is in none."""

@@ -27,7 +27,7 @@ from fenceline.model.stack import default_stack
 from fenceline.model.strict import Strict
 
 RESULT = "result.json"
-_FORMAT = 6  # increase it when the layout of a result, or what discovery writes into it, changes
+_FORMAT = 7  # increase it when the layout of a result, or what discovery writes into it, changes
 _MEMBER_MEMORY = "1G"  # with 512M, the kernel kills Corosync when pcsd runs too
 _CLOUD_IMAGE_MEMORY = "2G"  # Enterprise Linux 9 asks for up to 1.5 GiB, before any cluster software
 _RECIPE = Path(__file__).parents[2] / "machines" / "recipe"

@@ -50,6 +50,7 @@ def keepalived_conf(topology: Topology, node: str) -> str:
             f"vrrp_script {name} {{",
             f'    script "{script.script}"',
             f"    interval {script.interval:g}",
+            *(_timeout_lines(topology) if script.fall == 1 else []),
             f"    fall {script.fall}",
             f"    rise {script.rise}",
             *([f"    weight {script.weight}"] if script.weight else []),
@@ -91,6 +92,11 @@ def track_file(service: str) -> str:
     return f"{RUN_DIRECTORY}/weight-{service}"
 
 
+def _timeout_lines(topology: Topology) -> list[str]:
+    timeout_s = settings_of(topology).check_timeout
+    return [f"    timeout {timeout_s:g}"] if timeout_s else []
+
+
 def _check_lines(topology: Topology, name: str, service: Service) -> list[str]:
     lines = [f"track_file weight-{name} {{", f"    file {track_file(name)}", "    weight 1", "}"]
     weight = [f"    weight {settings_of(topology).check_weight}"] if settings_of(topology).check_weight else []
@@ -101,6 +107,7 @@ def _check_lines(topology: Topology, name: str, service: Service) -> list[str]:
             f"vrrp_script check-{name} {{",
             f'    script "/usr/bin/pgrep -x {service.daemon.name}"',
             f"    interval {settings_of(topology).check_interval:g}",
+            *_timeout_lines(topology),
             "    fall 1",
             "    rise 1",
             *weight,

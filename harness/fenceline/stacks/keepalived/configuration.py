@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import posixpath
 import re
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterable, Iterator, Mapping
 from fnmatch import fnmatchcase
 from typing import Any
 
@@ -74,6 +74,8 @@ class KeepalivedConfiguration(Configuration):
             return {f"{each}.preempt_delay": f"{stack.preempt_delay:g}" for each in instances}
         if path == "stack.check_interval" and scripts:
             return {f"{each}.interval": _interval(stack.check_interval, stated, each) for each in scripts}
+        if path == "stack.check_timeout" and (fatal := _fatal_timeouts_s(stated, scripts)):
+            return {f"{each}.timeout": f"{stack.check_timeout:g}" for each in fatal} if stack.check_timeout else None
         if path == "stack.check_weight" and scripts:
             return {f"{each}.weight": str(stack.check_weight) for each in scripts}
         return None
@@ -83,6 +85,8 @@ class KeepalivedConfiguration(Configuration):
         scripts = {name.rpartition(".")[0] for name in settings if name.startswith("vrrp_script.")}
         checks_s = [_number(settings, f"{each}.interval") * _number(settings, f"{each}.fall") for each in scripts]
         values_s = {"advert_interval": max(adverts_s, default=1.0), "check_interval": max([1.0, *checks_s])}
+        if fatal := _fatal_timeouts_s(settings, scripts):
+            values_s["check_timeout"] = max(1.0, min(fatal.values()))
         return {f"stack.{name}": format_duration(value) for name, value in values_s.items()} if settings else {}
 
     def edited_files(self, settings: Mapping[str, str], files: Files) -> dict[str, str]:
@@ -109,6 +113,15 @@ def _number(settings: Mapping[str, str], name: str) -> float:
     """Return an interval or a ``fall``. The default of each is 1."""
     text = settings.get(name, "")
     return (float(text) or 1.0) if re.fullmatch(r"[0-9]{1,4}(\.[0-9]{1,6})?", text) else 1.0
+
+
+def _fatal_timeouts_s(settings: Mapping[str, str], scripts: Iterable[str]) -> dict[str, float]:
+    """Return the timeout of each of ``scripts`` whose first failure counts."""
+    return {
+        each: _number(settings, f"{each}.timeout" if f"{each}.timeout" in settings else f"{each}.interval")
+        for each in scripts
+        if _number(settings, f"{each}.fall") == 1
+    }
 
 
 def _interval(check_s: float, stated: Mapping[str, str], script: str) -> str:

@@ -3,6 +3,7 @@
 "The domain" is a service's failover domain: the nodes that may run it, in order of preference.
 """
 
+import math
 from collections.abc import Mapping
 from pathlib import Path
 from typing import Any, ClassVar, Literal, cast
@@ -16,6 +17,9 @@ from fenceline.model.strict import Name, NodeName, Strict
 from fenceline.model.topology_view import TopologyView
 from fenceline.model.units import Duration
 from fenceline.stacks.keepalived.logs import LOG_FORMAT
+
+#: The time that a check script is assumed to need by itself.
+_SCRIPT_S = 0.5
 
 
 class TrackScript(Strict):
@@ -62,7 +66,7 @@ class KeepalivedSettings(StackModel):
     membership: ClassVar[Path] = Path(__file__).with_name("membership.py")
     package_groups: ClassVar[frozenset[str]] = frozenset()
     packets: ClassVar[str] = "vrrp"
-    tunable: ClassVar[tuple[str, ...]] = ("check_interval",)
+    tunable: ClassVar[tuple[str, ...]] = ("check_interval", "check_timeout")
     known_daemons: ClassVar[Mapping[str, str]] = {"keepalived": "keepalived", "haproxy": "haproxy"}
     serving_daemons: ClassVar[frozenset[str]] = frozenset({"haproxy"})
     base_units: ClassVar[tuple[str, ...]] = ("keepalived",)
@@ -77,6 +81,12 @@ class KeepalivedSettings(StackModel):
     adverts_on: Literal["heartbeat", "service"] = Field("heartbeat", description="the network that carries the adverts")
     check_interval: Duration = Field(
         1.0, ge=1.0, description="interval of the check of a proxy that runs on the directors themselves"
+    )
+    check_timeout: Duration | None = Field(
+        None,
+        ge=1.0,
+        exclude_if=lambda seconds: seconds is None,
+        description="the timeout of the scripts whose first failure counts; default: their interval",
     )
     check: Literal["script", "process", "none"] = Field(
         "script",
@@ -182,6 +192,19 @@ class KeepalivedSettings(StackModel):
     def with_timeout(self, timeout_s: float) -> dict[str, float]:
         # RFC 9568, 5.2.7 and 6.1: three intervals, in centiseconds of up to 12 bits.
         return {"advert_interval": round(timeout_s / 3, 2)}
+
+    def pause_limit_s(self, topology: TopologyView) -> float:
+        if self.runs_own_configuration:
+            timeouts_s = [self.check_timeout] if self.check_timeout else []
+        else:
+            intervals_s = [script.interval for script in self.track_scripts.values() if script.fall == 1]
+            if self.check == "script" and any(service.daemon for service in topology.services.values()):
+                intervals_s.append(self.check_interval)
+            timeouts_s = [self.check_timeout or interval_s for interval_s in intervals_s]
+        return min(timeouts_s, default=math.inf) - _SCRIPT_S
+
+    def with_pause(self, pause_s: float) -> dict[str, float]:
+        return {"check_timeout": math.ceil(pause_s + _SCRIPT_S)}
 
     def placement_s(self, topology: TopologyView, service: str) -> float:
         checks_s = max((script.interval * script.rise for script in self.track_scripts.values()), default=0.0)
