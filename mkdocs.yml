@@ -32,6 +32,7 @@ nav:
   - Check your objectives:
       - how-to/downtime.md
       - how-to/clients.md
+      - how-to/sites.md
       - how-to/rto.md
       - how-to/compare.md
       - how-to/databases.md

@@ -53,7 +53,7 @@ _KINDS = {
     ),
     "quoted": _Placeholder('"(?P<NAME>[^"]+)"', _text, '"NAME"', is_literal=True),
     # quotes are accepted, as for other names
-    "bare": _Placeholder(r'"?(?P<NAME>[a-z][A-Za-z0-9-]*)"?', _text, is_literal=True),
+    "bare": _Placeholder(r'"?(?P<NAME>[A-Za-z0-9][A-Za-z0-9-]*)"?', _text, is_literal=True),
     "number": _Placeholder(rf"(?P<NAME>{NUMBER})", lambda context, text: float(text)),
     "count": _Placeholder(r"(?P<NAME>\d+)", lambda context, text: int(text)),
     "s": _Placeholder(rf"(?P<NAME>{NUMBER}) seconds?", lambda context, text: float(text), "N seconds"),

@@ -384,3 +384,14 @@ def test_the_first_reaction_belongs_to_the_last_action_before_it(react, expected
 def test_no_generated_value_is_below_the_manuals_limit():
     named = tuning_of("--rto", "30s", "--vary", "stack.ttl", topology="pgsql-patroni").named
     assert min(parse_duration(each.partition("=")[2]) for settings in named for each in settings) >= 20
+
+
+def test_a_proposal_must_survive_the_loss_of_each_site():
+    def lose_site_c(schedule, outcome):
+        return failed(outcome, "durability") if schedule.actions[-1].parameters.get("site") == "C" else outcome
+
+    options = "--rto", "60s", "--vary", "stack.token=3s"
+    assert "each site" in "".join(tuning_of(*options, topology="ledger-stretched").study(Model(), "virtual").checks)
+    tuning = tuning_of(*options, topology="ledger-stretched")
+    assert tuning.study(Model(lose_site_c), "virtual") is None
+    assert "the loss of site C violates durability" in tuning.rows[()].failure_problem

@@ -21,6 +21,7 @@ from fenceline.bring_up.cached_disks import cached_result, keep_in_cache, not_pr
 from fenceline.bring_up.filled_disks import filled_disks
 from fenceline.bring_up.guests import Guests, changed_versions
 from fenceline.bring_up.rollout import Rollout
+from fenceline.bring_up.sites import connect_sites
 from fenceline.bring_up.snapshots import SavedState, Snapshot, configuration_hash
 from fenceline.bring_up.topology_secrets import topology_secrets
 from fenceline.bring_up.upgrade_plan import upgrade_plan
@@ -61,6 +62,7 @@ from fenceline.observe.kept_connections import KeptConnections
 from fenceline.observe.log import EventLog
 from fenceline.observe.loop import ObserverLoop
 from fenceline.observe.register_clients import RegisterClients
+from fenceline.observe.site_clients import SiteClientObserver
 from fenceline.observe.wire import WireObserver
 from fenceline.observe.workloads.running import Workloads
 from fenceline.observe.writes import WriteObserver
@@ -209,8 +211,11 @@ class BuiltCluster(Cluster):
         if needs_network(self.options.driver, self.options.uri):
             write_access(self.folder, topology, self._secrets.host_key, cast(HostNetworks, self.fabric).command([]))
         self.router = self.fabric.router()
-        self._undo.callback(self.router.close)
-        self.router.create()
+        site_hosts = {site: self.fabric.router(site) for site in topology.sites}
+        for client_host in (self.router, *site_hosts.values()):
+            self._undo.callback(client_host.close)
+            client_host.create()
+        connect_sites(self.fabric, topology)
         self.loop = ObserverLoop(self.log, self.fabric)
         self._undo.callback(self.loop.stop)
         fabric = cast("Fabric", self.fabric)  # each kind of driver makes the fabric that it needs
@@ -245,6 +250,7 @@ class BuiltCluster(Cluster):
         topology = self.client_topology
         self.client = ClientObserver(self.fabric, topology, self.log, self.loop)
         self.routed_client = RoutedClientObserver(self.router, topology, self.log, self.loop)
+        self.site_clients = [SiteClientObserver(*each, topology, self.log, self.loop) for each in site_hosts.items()]
         wire = WireObserver(self.fabric, topology, self.log, self.loop)
         writes = WriteObserver(self.fabric, topology, self.log, self.loop)
         self.capture = Capture(self.fabric, topology)
@@ -262,6 +268,7 @@ class BuiltCluster(Cluster):
         for observer in (
             self.client,
             self.routed_client,
+            *self.site_clients,
             wire,
             writes,
             *writers,

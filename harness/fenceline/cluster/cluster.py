@@ -8,7 +8,7 @@ from __future__ import annotations
 import contextlib
 import secrets
 from abc import ABC, abstractmethod
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Mapping, Sequence
 from pathlib import Path
 from typing import Any
 
@@ -37,6 +37,7 @@ from fenceline.observe.client import ClientObserver
 from fenceline.observe.kept_connections import KeptConnections
 from fenceline.observe.log import EventLog
 from fenceline.observe.register_clients import RegisterClients
+from fenceline.observe.site_clients import SiteClientObserver
 from fenceline.observe.workloads.running import Workloads
 from fenceline.stacks.base import Stack
 from fenceline.stacks.state import ClusterState
@@ -59,6 +60,7 @@ class Cluster(ABC):
     append_client: AppendClient
     driver: Any
     capture: Capture | None = None
+    site_clients: Sequence[SiteClientObserver] = ()
     kept_connections: KeptConnections | None = None
     # Only a built cluster has these.
     fabric: Networks

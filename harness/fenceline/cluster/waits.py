@@ -43,7 +43,7 @@ class Waits:
         )
 
     def routed_replies(self, within: float) -> None:
-        """Wait until every service has answered the routed client, which probes it from behind a router.
+        """Wait until every service has answered the routed client, which is behind a router, and those in the sites.
 
         Raises:
             Timeout: If a service does not answer within ``within`` seconds.
@@ -51,6 +51,9 @@ class Waits:
         client, since_ns = self._cluster.routed_client, self._cluster.clock.now_ns()
         for service in client.services:
             client.wait_answering(service, within, since_ns)
+        for site_client in self._cluster.site_clients:
+            for service in site_client.services:
+                site_client.wait_answering(service, within, since_ns, site_client.site)
 
     def first_probes(self, within: float) -> None:
         """Wait until the log has a probe result, good or bad, for every probed service.

@@ -293,6 +293,7 @@ PINGED = Entity(
     placeholder_kind="bare",
 )
 
+SITE = Entity("site", lambda topology: topology.sites, "a site of the topology", placeholder_kind="bare")
 UNIT = Entity("power distribution unit", lambda topology: topology.fencing.pdus, "a unit of fencing.pdus")
 
 Node = Annotated[str, NODE]
@@ -304,6 +305,7 @@ Daemon = Annotated[str, DAEMON]
 Lun = Annotated[str, LUN]
 DrbdResource = Annotated[str, DRBD_RESOURCE]
 Pinged = Annotated[str, PINGED]
+Site = Annotated[str, SITE]
 Unit = Annotated[str, UNIT]
 
 

@@ -78,6 +78,8 @@ class RoleMap:
                 names_by_role[f"{role}-net"] = names[0]
                 names_by_role[f"{role}-nets"] = ",".join(names)
         names_by_role |= {kind.disk_field: kind.disks(topology)[0].name for kind in storage_kinds_in(topology)}
+        sites = dict.fromkeys((*(topology.nodes[node].site for node in self.nodes.values()), *topology.sites))
+        names_by_role |= zip(("site", "other-site"), filter(None, sites), strict=False)
         sbd = topology.fencing.sbd
         if sbd and sbd.luns:
             names_by_role["sbd-disk"] = sbd.luns[0]

@@ -18,7 +18,7 @@ from fenceline.guest import lock_holder
 from fenceline.guest.bond import LOAD_DRIVER, bond_commands, bond_of
 from fenceline.guest.seed import SeedDisk
 from fenceline.guest.ssh import KeyPair
-from fenceline.model.addressing import address, device, ipv6_commands, mac
+from fenceline.model.addressing import address, device, interface_commands, mac
 from fenceline.model.service import Daemon, Service
 from fenceline.model.stack_protocols import ConfiguresMembership
 from fenceline.model.topology import Topology
@@ -172,8 +172,9 @@ def _network_commands(topology: Topology, node: str) -> list[str]:
             f"ip link set {device_name} up",
             f"ip addr add {node_address}/{prefix} brd + dev {device_name}",
         ]
-        if ipv6 := ipv6_commands(topology, network, node_address, device_name):
-            lines += ["modprobe ipv6", *(f"ip {command}" for command in ipv6)]
+        if topology.networks[network].subnet6:
+            lines.append("modprobe ipv6")
+        lines += [f"ip {command}" for command in interface_commands(topology, network, node_address, device_name)]
     return lines
 
 

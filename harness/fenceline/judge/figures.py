@@ -17,6 +17,7 @@ from fenceline.judge.timeline.records import lost_records, recovery_point, write
 from fenceline.judge.timeline.redundancy import redundancy
 from fenceline.judge.timeline.registers import databases
 from fenceline.judge.timeline.requests import is_lost, requests_of
+from fenceline.judge.timeline.site_clients import cut_off_times, site_incidents
 from fenceline.model.event import BystanderOff, Ready
 from fenceline.model.probes import describe_probe
 from fenceline.model.verdict import time_scale_text
@@ -71,6 +72,7 @@ def run_figures(history: History) -> dict[str, Any]:
             }
             for incident in routed
         ],
+        **({"sites": sites} if (sites := _site_figures(history)) else {}),
         **({"endpoints": endpoints} if endpoints else {}),
         **({"connections": list(map(asdict, fates))} if (fates := all_fates(history)) else {}),
         **({"workloads": workloads} if (workloads := workload_figures(history)) else {}),
@@ -90,6 +92,26 @@ def run_figures(history: History) -> dict[str, Any]:
             for record in fault_records(history)
         ],
     }
+
+
+def _site_figures(history: History) -> list[dict[str, Any]]:
+    """Return the worst incident of the client in each site. The final healing does not count."""
+    figures = []
+    for name in history.topology.services:
+        for site, seen in site_incidents(history, name).items():
+            worst = max((each for each in seen if not each.healing), key=lambda each: each.seconds, default=None)
+            cut_off = cut_off_times(history, name, site) & map(history.span_of, worst.outages if worst else ())
+            figures.append(
+                {
+                    "service": name,
+                    "site": site,
+                    "seconds": worst.seconds if worst else 0.0,
+                    "plus_minus": worst.plus_minus if worst else 0.0,
+                    "is_over": worst is None or worst.end_ns is not None,
+                    "cut_off_s": min(cut_off.seconds, worst.seconds) if worst else 0.0,
+                }
+            )
+    return figures
 
 
 def conditions(history: History) -> tuple[str, ...]:

@@ -38,6 +38,7 @@ from fenceline.judge.timeline.ownership import last_holder, owner_at, resource_i
 from fenceline.judge.timeline.resource_actions import resource_actions, resource_names
 from fenceline.judge.timeline.resources import all_resource_keys
 from fenceline.judge.timeline.resyncs import LONGEST_RESYNC_NS, resyncs_at
+from fenceline.judge.timeline.site_clients import connected_incidents
 from fenceline.judge.timeline.views import back_ns, current_views, stack_started_ns
 from fenceline.judge.timeline.workloads import LOG_DELAY_NS, longest_pause_ns
 from fenceline.model.event import (
@@ -356,7 +357,7 @@ def _outages(history: History, until: Until) -> Iterator[Wait]:
     for name in history.topology.services:
         seen = [incidents(history, name), incidents_of(history, name, ownership_outages(history, name))]
         seen += [routed_incidents(history, name), *endpoint_incidents(history, name).values()]
-        seen += connection_incidents(history, name).values()
+        seen += [*connection_incidents(history, name).values(), *connected_incidents(history, name).values()]
         for incident in (each[-1] for each in seen if each and each[-1].end_ns is None):
             if (left_s := _budget_left_s(history, incident, until)) is not None:
                 due_ns = history.end_ns + to_ns(left_s / incident.outages[-1].failed_share) + _MARGIN_NS

@@ -8,6 +8,7 @@ without coordination. A machine has the same host number in every network:
 - .11 to .26 cluster nodes, continued at .1.11 to .1.94 in larger subnets
 - .31 remote nodes, continued at .2.11 to .2.100
 - .41 storage hosts, .51 quorum devices, .61 real servers, .71 client machines
+- .81 to .90 the test client in each site, in the service network
 - .101 to .110 power distribution units, in the management network
 - .111 the BMC of node .11, and so on, in the management network
 - .128 and above floating addresses
@@ -49,6 +50,7 @@ _HARNESS = 1
 CLIENT_NAME = "client"  # used in place of a machine's name for Fenceline's own client address
 _CLIENT = 9
 _ROUTER = 8
+_SITE_CLIENT_FIRST, MAX_SITES = 81, 10
 
 
 def host_number(topology: TopologyFields, node: str) -> int:
@@ -72,11 +74,9 @@ def longest_prefix(roles: Iterable[str]) -> int:
 def address(topology: TopologyFields, node: str, network: str) -> IPv4Address:
     """Return the fixed address of ``node`` in ``network``."""
     configured = topology.nodes[node].addresses.get(network)
-    return (
-        configured
-        if configured is not None
-        else topology.networks[network].subnet.network_address + host_number(topology, node)
-    )
+    if configured is not None:
+        return configured
+    return topology.networks[network].subnet_in(topology.nodes[node].site).network_address + host_number(topology, node)
 
 
 def management_address(topology: TopologyFields, node: str) -> IPv4Address:
@@ -115,6 +115,13 @@ def ipv6_commands(topology: TopologyFields, network: str, ipv4: IPv4Address, int
     return [f"addr replace {each}/{IPV6_PREFIX_LENGTH} dev {interface} nodad" for each in addresses]
 
 
+def interface_commands(topology: TopologyFields, network: str, ipv4: IPv4Address, interface: str) -> list[str]:
+    """Return ``ipv6_commands``, and the arguments of ``ip`` for the routes to the subnets of the other sites."""
+    others = (subnet for subnet in topology.networks[network].subnets if ipv4 not in subnet)
+    routes = [f"route replace {subnet} dev {interface}" for subnet in others]
+    return routes + ipv6_commands(topology, network, ipv4, interface)
+
+
 def bmc_address(topology: TopologyFields, node: str) -> IPv4Address:
     """Return the address of ``node``'s BMC (UDP 623) in the management network."""
     return topology.nodes[node].bmc or management_address(topology, node) + _BMC_OFFSET
@@ -142,12 +149,19 @@ def router_address(topology: TopologyFields, network: str) -> IPv4Address:
     return _free_address(topology, network, _ROUTER)
 
 
-def _free_address(topology: TopologyFields, network: str, number: int) -> IPv4Address:
+def client_address(topology: TopologyFields, network: str, site: str) -> IPv4Address:
+    """Return the address of the test client in ``site`` in the service ``network``. For "", return the router's."""
+    if not site:
+        return router_address(topology, network)
+    return _free_address(topology, network, _SITE_CLIENT_FIRST + topology.sites.index(site), site)
+
+
+def _free_address(topology: TopologyFields, network: str, number: int, site: str | None = None) -> IPv4Address:
     """Return the address with host ``number`` in ``network``, or a free substitute if the topology has taken it.
 
     Substitutes start at 250 - ``number`` (249 for 1, 241 for 9) and go down in steps of ten.
     """
-    first = topology.networks[network].subnet.network_address
+    first = topology.networks[network].subnet_in(site).network_address
     taken = taken_addresses(topology, network)
     numbers = (number, *range(250 - number, number, -10))
     return first + next((candidate for candidate in numbers if first + candidate not in taken), number)
@@ -183,7 +197,7 @@ def free_addresses(topology: TopologyFields, network: str) -> tuple[IPv4Address,
     }
     taken.add(harness_address(topology, network))
     if topology.networks[network].role == "service":
-        taken.add(router_address(topology, network))
+        taken |= {client_address(topology, network, site) for site in ("", *topology.sites)}
     taken |= {bmc_address(topology, node) for node in topology.service_nodes}
     taken |= {pdu_address(topology, pdu) for pdu in topology.fencing.pdus}
     longest: list[int] = []

@@ -20,6 +20,7 @@ from fenceline.model.daemon import DAEMON_KINDS
 from fenceline.model.declared_daemon_rules import declared_problems
 from fenceline.model.fencing_rules import fencing_problems
 from fenceline.model.placement_rules import placement_problems
+from fenceline.model.site_rules import site_problems
 from fenceline.model.stack import stacks_with
 from fenceline.model.stack_rules import stack_problems
 from fenceline.model.storage import StorageKind, storage_kinds, storage_kinds_in
@@ -48,6 +49,7 @@ def topology_problems(topology: TopologyFields) -> list[str]:
     return [
         *_network_problems(topology),
         *_node_problems(topology),
+        *site_problems(topology),
         *_address_problems(topology),
         *_storage_problems(topology),
         *fencing_problems(topology),
@@ -109,7 +111,8 @@ def _network_problems(topology: TopologyFields) -> list[str]:
     for role in _SINGLE_NETWORKS:
         has_paths = role == "storage" and any(kind.is_multipath(topology) for kind in storage_kinds_in(topology))
         if len(topology.networks_with(role)) > 1 and not has_paths:
-            problems.append(f"networks: more than one network has the role {role}")
+            remedy = ": for a subnet in each site, give one network site_subnets" if role == "service" else ""
+            problems.append(f"networks: more than one network has the role {role}{remedy if topology.sites else ''}")
     prefix = longest_prefix(node.role for node in topology.nodes.values())
     for name, network in topology.networks.items():
         if network.subnet.prefixlen > prefix:
@@ -154,8 +157,8 @@ def _address_problems(topology: TopologyFields) -> list[str]:
             path = f"nodes.{name}.addresses.{network}"
             if network not in topology.networks_of(name):
                 problems.append(f"{path}: {name} is not plugged into {network!r}")
-            elif configured not in topology.networks[network].subnet:
-                problems.append(f"{path}: {configured} is not in {topology.networks[network].subnet}")
+            elif configured not in (subnet := topology.networks[network].subnet_in(node.site)):
+                problems.append(f"{path}: {configured} is not in {subnet}")
         for network in topology.networks_with("management"):
             if node.bmc is not None and node.bmc not in topology.networks[network].subnet:
                 problems.append(f"nodes.{name}.bmc: {node.bmc} is not in {topology.networks[network].subnet}")
@@ -255,7 +258,8 @@ def _disk_problems(topology: TopologyFields, path: str, filesystem: Filesystem) 
 
 def _vip_problems(topology: TopologyFields, path: str, vip: Vip, network: str) -> list[str]:
     problems = []
-    subnet = topology.networks[network].subnet
+    subnets = topology.networks[network].subnets
+    subnet = next((each for each in subnets if vip.address in each), subnets[0])
     if vip.address.version == 6:
         return list(_ipv6_vip_problems(topology, path, vip, network))
     if vip.address not in subnet:

@@ -754,6 +754,11 @@ class EndpointReply(Request):
     """The result of a probe at a further address or port of the service, which ``recipient`` names."""
 
 
+@event_type("reply.site")
+class SiteReply(Request):
+    """The result of a probe from the client in the site that ``recipient`` names."""
+
+
 @event_type("append")
 class Append(Request):
     """The result of writing a record."""

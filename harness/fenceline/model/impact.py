@@ -63,6 +63,8 @@ class Impact:
     #: Links that deliver nothing: between members on heartbeat networks, and to or from the quorum device. The judge
     #: combines all active faults to find the members that hear each other on no network.
     dead_links: frozenset[Link] = frozenset()
+    #: (sender, receiver) for each direction between two sites that delivers nothing. "" is outside all sites.
+    dead_paths: frozenset[tuple[str, str]] = frozenset()
     #: Links between members with so much loss or delay that a member is sometimes declared dead. If two members have no
     #: better link, either may be fenced.
     lossy_links: frozenset[Link] = frozenset()

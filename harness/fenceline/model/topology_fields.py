@@ -22,6 +22,7 @@ from fenceline.model.installation.installer import Installer, Playbook, Supplied
 from fenceline.model.installation.provision import Provision
 from fenceline.model.installation.variation_fields import Variation
 from fenceline.model.service import Filesystem, Service
+from fenceline.model.sites import SiteLink
 from fenceline.model.stack import STACKS, StackModel, default_stack
 from fenceline.model.storage import Disk, StorageKind, storage_kinds, storage_kinds_in, storage_model
 from fenceline.model.strict import Name, NodeName, SingleLine, Strict
@@ -52,6 +53,9 @@ class Node(Strict):
     """
 
     role: NodeRole = "cluster"
+    site: Name | None = Field(
+        None, exclude_if=lambda site: site is None, description="where it stands, with its BMC; a client may have none"
+    )
     votes: int = Field(1, ge=0, le=16, description="the node's quorum votes")
     memory: Size = Field(512 * 2**20, description="memory of the machine, for example 512M")
     cpus: int = Field(1, ge=1, le=64, exclude_if=lambda count: count == 1, description="more than one needs libvirt")
@@ -118,6 +122,11 @@ class Network(Strict):
     subnet6: IPv6Network | None = Field(
         None, description="for the service network: a /64 for IPv6 VIPs; each machine gets an address in it too"
     )
+    site_subnets: dict[Name, IPv4Network] = Field(
+        default_factory=dict,
+        exclude_if=lambda subnets: not subnets,
+        description="for the service network: the sites that have a routed subnet of their own, instead of subnet",
+    )
     bond: Bond | None = Field(None, description="the members connect to this network through a bond of two interfaces")
     device: Annotated[str, Field(pattern=r"^[A-Za-z][A-Za-z0-9_.-]{0,14}$")] | None = Field(
         None,
@@ -126,12 +135,21 @@ class Network(Strict):
         ),
     )
     link_quality: LinkQuality | None = Field(
-        None, description="latency, jitter and bandwidth, for example between two sites; virtual time only"
+        None, description="latency, jitter and bandwidth between any two machines; virtual time only"
     )
+
+    @property
+    def subnets(self) -> tuple[IPv4Network, ...]:
+        """Its IPv4 subnets."""
+        return self.subnet, *self.site_subnets.values()
+
+    def subnet_in(self, site: str | None) -> IPv4Network:
+        """Return the subnet of the machines in ``site``."""
+        return self.site_subnets.get(site or "", self.subnet)
 
     def contains(self, address: IPv4Address | IPv6Address) -> bool:
         """Return whether ``address`` is in one of the network's subnets."""
-        return address in self.subnet or (self.subnet6 is not None and address in self.subnet6)
+        return any(address in subnet for subnet in (*self.subnets, self.subnet6) if subnet is not None)
 
 
 class Limit(Strict):
@@ -194,6 +212,9 @@ class TopologyFields(Strict):
     )
     nodes: dict[NodeName, Node] = Field(min_length=1)
     networks: dict[Name, Network] = Field(min_length=1)
+    site_links: tuple[SiteLink, ...] = Field(
+        (), exclude_if=lambda links: not links, description="latency, bandwidth and loss between the sites of the nodes"
+    )
     storage: Storage = Storage()
     stack: Stack = Field(default_stack(), validate_default=True)
     fencing: Fencing = Fencing()
@@ -289,6 +310,11 @@ class TopologyFields(Strict):
         changes += [f"cut_time {timing.cut_s:g}s"] * (timing.cut_s != profile.cut_s)
         changes += [f"cpu_cost {timing.cpu_cost}"] * (timing.cpu_cost != profile.cpu_cost)
         return self.hardware + (f" with {', '.join(changes)}" if changes else "")
+
+    @property
+    def sites(self) -> tuple[str, ...]:
+        """The sites of its machines, in the order of the file."""
+        return tuple(dict.fromkeys(node.site for node in self.nodes.values() if node.site))
 
     def nodes_with(self, role: NodeRole) -> tuple[str, ...]:
         """Return the names of the machines with ``role``, in the order of the file."""

@@ -20,7 +20,7 @@ from fenceline.core.errors import HostError, Timeout
 from fenceline.core.wait import Deadline
 from fenceline.machines.network.frame_layout import address_family
 from fenceline.machines.network.protocols import HostNetworks, Sockets
-from fenceline.model.event import DeviceRequest, EndpointReply, Event, Reply, Request, RoutedReply, is_event
+from fenceline.model.event import EVENT_TYPES, DeviceRequest, EndpointReply, Event, Reply, Request, is_event
 from fenceline.model.probes import other_endpoints, sent_text
 from fenceline.model.topology import Topology
 from fenceline.observe import mysql
@@ -184,7 +184,7 @@ class ClientObserver(TimedObserver):
     ) -> float:
         """Wait for a good reply to a probe that was sent at ``since_ns`` (default: now) or later.
 
-        For a service that is active on all nodes, ``node`` selects the target.
+        For a service that is active on all nodes, ``node`` selects the target. A site's client needs its site.
 
         Returns:
             The seconds waited.
@@ -205,7 +205,7 @@ class ClientObserver(TimedObserver):
             last_reply[:] = [event]
             return event.ok
 
-        targets = [target for target in self._targets[service] if node in (None, target.node)]
+        targets = [target for target in self._targets[service] if node in (None, target.recipient)]
         endpoints = " or ".join(f"{address}:{target.port}" for target in targets for address in target.addresses)
         try:
             return self._log.wait_for(is_good_reply, within, f'"{service}" to answer at {endpoints}', since)[1]
@@ -263,7 +263,7 @@ class ClientObserver(TimedObserver):
 
     @property
     def _event_type(self) -> type[Request]:
-        return Reply if self.kind == Reply.kind else RoutedReply
+        return cast(type[Request], EVENT_TYPES[self.kind])
 
     def _kind_for(self, target: Target) -> str:
         return EndpointReply.kind if target.other else self.kind

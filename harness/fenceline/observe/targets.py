@@ -27,6 +27,7 @@ class Target:
     port: int
     other: Endpoint | None = None
     alternatives: tuple[str, ...] = ()
+    site: str | None = None  # that of the client
 
     @property
     def addresses(self) -> tuple[str, ...]:
@@ -36,7 +37,7 @@ class Target:
     @property
     def recipient(self) -> str | None:
         """The name that tells its requests from those to the service's other targets."""
-        return str(self.other) if self.other else self.node
+        return str(self.other) if self.other else self.node or self.site
 
     @property
     def endpoint(self) -> tuple[str, int]:

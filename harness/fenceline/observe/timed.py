@@ -13,6 +13,7 @@ ROUTINE_KINDS = frozenset(
         "reply",
         "reply.routed",
         "reply.endpoint",
+        "reply.site",
         "append",
         "connection",
         "arp",

@@ -113,9 +113,13 @@ class Services:
 
     # Addresses
 
+    def _is_in_service_network(self, vip: str) -> bool:
+        network = self._topology.networks[self._topology.networks_with("service")[0]]
+        return any(ipaddress.ip_address(vip) in subnet for subnet in network.subnets)
+
     def _check_address(self, service: str, vip: str) -> None:
         subnet = service_subnet(self._topology)
-        if not is_address(vip) or ipaddress.ip_address(vip) not in subnet:
+        if not is_address(vip) or not self._is_in_service_network(vip):
             raise ProvisionError(
                 f"{vip}, the address of {service}, is not in the service network {subnet}, where the clients are: "
                 "change the subnet, or use one of fenceline_free_addresses"
@@ -282,7 +286,7 @@ class Services:
 
     def _database(self, services: dict[str, Any]) -> dict[str, Any]:
         """Describe Patroni's database. Clients use a floating address or the members, through HAProxy if it runs."""
-        ((name, service),), subnet = services.items(), service_subnet(self._topology)
+        ((name, service),) = services.items()
         if any(member.output("pgrep -x 'keepalived|vip-manager'") for member in self._members.values()):
 
             def has_address() -> bool:
@@ -290,7 +294,7 @@ class Services:
                 return bool(self._floating_addresses())
 
             self._cluster.poll(has_address, _ADDRESS_TIMEOUT_S, "a member to have a floating address", interval_s=1.0)
-        own = [each for each in self._floating_addresses() if ipaddress.ip_address(each) in subnet]
+        own = [each for each in self._floating_addresses() if self._is_in_service_network(each)]
         (database,) = service["group"]
         first = next(iter(self._members.values()))
         login, self.password = superuser(parse_patroni(self._first_file))

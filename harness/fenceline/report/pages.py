@@ -24,6 +24,7 @@ from fenceline.report.tables import (
     gap_text,
     routed_texts,
     shown_seconds,
+    site_texts,
     workload_lines,
 )
 
@@ -103,6 +104,7 @@ _ENVIRONMENT.filters |= {
     "endpoint_texts": endpoint_texts,
     "workload_lines": workload_lines,
     "routed_texts": routed_texts,
+    "site_texts": site_texts,
     "row_class": _row_class,
     "shown_phases": _shown_phases,
     "verdict_style": _verdict_style,

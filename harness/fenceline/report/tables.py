@@ -84,6 +84,19 @@ def routed_texts(judgement: Judgement) -> list[str]:
     ]
 
 
+def site_texts(judgement: Judgement) -> list[str]:
+    """Describe the worst incident that the client in each site saw."""
+    scale, texts = time_scale_text(judgement.figures.get("time_scale", 1)), []
+    for each in judgement.figures.get("sites", ()):
+        text = f"{'was down for' if each['is_over'] else 'is down, for at least'} {each['seconds']:.2f} s"
+        text += f" ± {each['plus_minus']:.2f} s{scale}"
+        if each["cut_off_s"]:
+            text += f", in {each['cut_off_s']:.2f} s of which the site was cut off"
+        subject = f"for the clients in site {each['site']}, {each['service']}"
+        texts.append(f"{subject} {text if each['seconds'] else 'had no outage'}")
+    return texts
+
+
 def endpoint_texts(judgement: Judgement) -> list[str]:
     """Describe the worst incident at each further address and port that has answered, unless it is a failover."""
     scale = time_scale_text(judgement.figures.get("time_scale", 1))
@@ -203,6 +216,7 @@ def downtime_text(judgement: Judgement, limit: int = 4) -> str:
             lines.append(f"  {detail}")
     if len(incidents) > limit:
         lines.append(f"and {len(incidents) - limit} shorter")
+    lines += site_texts(judgement)
     lines += [*endpoint_texts(judgement), *workload_lines(judgement), *_longest_routed(judgement, limit)]
     return "\n".join([*lines, *connection_texts(judgement), *data_loss_texts(judgement)])
 

@@ -117,7 +117,7 @@ def _result_line(item: pytest.Item, context: ScenarioContext, judgement: Judgeme
     """Return the verdict and the title. A pass also gets its downtime, its budget, and all that qualifies it."""
     from fenceline.diagnosis.result_text import headline, worst_failover
     from fenceline.judge.timeline.resources import serves_clients
-    from fenceline.report.tables import connection_texts, data_loss_texts
+    from fenceline.report.tables import connection_texts, data_loss_texts, site_texts
 
     if failed:
         return f"{'ERROR' if judgement.verdict is Verdict.PASS else judgement.verdict} {_title(item, context)}"
@@ -128,7 +128,7 @@ def _result_line(item: pytest.Item, context: ScenarioContext, judgement: Judgeme
     parts = [downtime, *data_loss_texts(judgement), *([judgement.reason] if judgement.is_qualified else [])]
     if availability := availability_text(judgement):
         parts.append(availability)
-    parts += connection_texts(judgement)
+    parts += site_texts(judgement) + connection_texts(judgement)
     return f"{judgement.verdict} {_title(item, context)}: {'; '.join(parts)}"
 
 

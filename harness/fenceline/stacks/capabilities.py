@@ -19,6 +19,7 @@ starts.
 - ``nfs``, ``iscsi``: the kind of storage.
 - ``client``: a machine acts as the client of a service.
 - ``upgrade``: the topology says what a node is upgraded to.
+- ``sites``: the machines stand in sites.
 - ``IPv6``: the service network has an IPv6 subnet.
 - ``bond NETWORK``: the members connect to the network through a bond.
 - ``corosync.conf``: Fenceline generates that file, and can change it.
@@ -122,6 +123,7 @@ def capabilities_of(topology: Topology) -> frozenset[str]:
     names |= {f"bond {name}" for name, network in topology.networks.items() if network.bond}
     if topology.stack.on_corosync and not topology.stack.runs_own_configuration:
         names.add("corosync.conf")
+    names |= {"sites"} if topology.sites else set()
     if topology.upgrade is not None:
         names.add("upgrade")
     if any(service.nfs_client for service in topology.services.values()):

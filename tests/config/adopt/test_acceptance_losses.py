@@ -113,3 +113,10 @@ def test_a_link_whose_place_is_unknown_stays_up_and_gets_a_comment():
 def test_a_cluster_does_not_fail_for_the_stub_of_its_link_monitor():
     monitor = "primitive eth ethmonitor params interface=eth0 op monitor interval=10s\nclone eths eth\nprimitive ip "
     assert service_network_scenario("pacemaker", "primitive ip ", monitor) == ""
+
+
+def test_each_site_is_lost_and_isolated_and_each_link_is_cut():
+    text = suite(load_topology("ledger-stretched"))
+    assert (
+        len(re.findall(r"When site [ABC] is (lost|isolated)", text)) == 6 and text.count("When the link between") == 3
+    )

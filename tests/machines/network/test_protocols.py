@@ -7,9 +7,9 @@ import re
 
 import pytest
 
+from fenceline.machines.network.client_host import ClientHost
 from fenceline.machines.network.fabric import Fabric
 from fenceline.machines.network.protocols import HostNetworks, Networks, Router
-from fenceline.machines.network.sticky_router import StickyRouter
 from fenceline.machines.virtual.network.fabric import VirtualFabric, VirtualRouter
 from tests.sources import MODULES
 
@@ -26,7 +26,7 @@ def methods(protocol):
 
 @pytest.mark.parametrize(
     ("kind", "protocol"),
-    [(Fabric, HostNetworks), (VirtualFabric, Networks), (StickyRouter, Router), (VirtualRouter, Router)],
+    [(Fabric, HostNetworks), (VirtualFabric, Networks), (ClientHost, Router), (VirtualRouter, Router)],
 )
 def test_implementations_match_their_protocols(kind, protocol):
     expected = methods(protocol)

@@ -65,6 +65,8 @@ _BASIC_FAULTS = (
     {"drbd-link-cut": "resource={drbd}", "power-off": "node={active}"},
     {"target-stop": ""},
     {"network-cut": "node={active} networks={storage-nets}"},
+    {"site-lost": "site={site}"},
+    {"site-isolated": "site={site}"},
 )
 #: The time between the faults of a basic scenario, and how long one lasts that stops the service on all nodes.
 _BASIC_STEP_S = 30.0

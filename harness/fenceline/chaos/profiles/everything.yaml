@@ -13,6 +13,7 @@ families:
   resources: 2
   resource agents: 2
   quorum: 1
+  site: 3
   time: 1
   network service: 0.5
 max_active: 3

@@ -118,6 +118,11 @@ class CandidateTrials:
             (), ("network-cut", {"node": ACTIVE_NODE_NOW, "networks": networks}), seed, self._offset_s(seed)
         )
 
+    def site_losses(self, seed: int) -> list[Trial]:
+        """Return a run for each site, in which that site is lost."""
+        sites = self.topology.sites if len(self.topology.sites) > 1 else ()
+        return [self._trial((), ("site-lost", {"site": site}), seed, self._offset_s(seed)) for site in sites]
+
     def noises(self) -> Iterator[Noise]:
         """Yield the demanded noise."""
         demand, topology = self._demand, self.topology

@@ -276,6 +276,14 @@ class Tuning:
         if not self._note(row, "in a split", f"{_SPLITS} splits", outcomes):
             return
 
+        if losses := candidate.site_losses(seeds[0]):
+            self.activity = f"checking {name} with the loss of each site"
+            outcomes = runs.outcomes(losses)
+            for site, trial, outcome in zip(candidate.topology.sites, losses, outcomes, strict=True):
+                self._passes(row, trial, outcome, f"the loss of site {site}")
+            if not self._note(row, "if a site is lost", "the loss of each site", outcomes):
+                return
+
         self.activity = f"checking {name} with {self.seeds} new seeds"
         outcomes = runs.outcomes(checks)
         self._add_failovers(row, checks, outcomes)

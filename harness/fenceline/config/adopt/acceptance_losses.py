@@ -1,4 +1,4 @@
-"""The scenarios of a generated suite that take one network, path or device away.
+"""The scenarios of a generated suite that take one site, network, path or device away.
 
 None expects an outage, because a second node, path or device could make up for each of these losses.
 """
@@ -9,6 +9,7 @@ import math
 import re
 from collections.abc import Iterator
 from dataclasses import replace
+from itertools import combinations
 
 from fenceline.config.adopt.acceptance_scenario import Scenario
 from fenceline.config.adopt.service_cable import ServiceCable
@@ -22,7 +23,7 @@ from fenceline.storage.drbd.resources import network as replication_network
 #: The keys of the scenarios that each service gets, because services differ in their nodes, checks and disks.
 LOSSES_OF_A_SERVICE = ("service-network", "storage-path", "disk")
 #: The keys of the others.
-LOSSES_OF_THE_CLUSTER = ("one-link", "network", "bond", "qdevice", "sbd-disk", "fence-device")
+LOSSES_OF_THE_CLUSTER = ("site", "one-link", "network", "bond", "qdevice", "sbd-disk", "fence-device")
 #: A fence agent gives up on a silent device after this time (power_timeout of the fence agents).
 _AGENT_TIMEOUT_S = 20
 #: The description of a user's cluster may lack the interval of that monitor. This one is the default of pcs.
@@ -36,6 +37,7 @@ _CLEANUP = "When failed actions are cleaned up"
 def single_losses(topology: Topology, name: str, budget_s: float) -> Iterator[Scenario]:
     """Yield a scenario for each network, path and device, in which the service ``name`` must go on."""
     answers = f'Then "{name}" answers within {budget_s:g} seconds'
+    yield from _site_losses(topology, name, budget_s)
     yield from _network_losses(topology, name, answers)
     yield from _bond_losses(topology, answers)
     yield from _disk_losses(topology, name, answers)
@@ -82,6 +84,15 @@ def _networks_with_data(topology: Topology) -> set[str]:
     if topology.nodes_with("storage"):
         networks.update(topology.networks_with("storage"))
     return networks
+
+
+def _site_losses(topology: Topology, name: str, budget_s: float) -> Iterator[Scenario]:
+    faults = [f"site {site} is {how}" for how in ("lost", "isolated") for site in topology.sites]
+    faults += [f"the link between site {a} and site {b} is cut" for a, b in combinations(topology.sites, 2)]
+    for fault in faults if len(topology.sites) > 1 else ():
+        # A site that is cut off may go on answering until it has given up its quorum.
+        steps = (f"When {fault}", f"When {math.ceil(budget_s)} seconds pass", f'Then "{name}" answers within 5 seconds')
+        yield Scenario("site", fault[0].upper() + fault[1:], steps)
 
 
 def _network_losses(topology: Topology, name: str, answers: str) -> Iterator[Scenario]:

@@ -12,7 +12,7 @@ from fenceline.faults.claims import Claim, interface_claim
 from fenceline.faults.network.cables import NetworkCut
 from fenceline.faults.parameters import Choice
 from fenceline.faults.step_text import StepText
-from fenceline.model.addressing import address, device, ipv6_commands
+from fenceline.model.addressing import address, device, interface_commands
 
 if TYPE_CHECKING:
     from fenceline.faults.cluster_handle import ClusterHandle
@@ -80,5 +80,5 @@ class InterfaceDown(NetworkCut):
             interface, node_address = device(topology, self.node, network), address(topology, self.node, network)
             cidr = f"{node_address}/{topology.networks[network].subnet.prefixlen}"
             commands = [f"link set dev {interface} up", f"addr replace {cidr} dev {interface}"]
-            commands += ipv6_commands(topology, network, node_address, interface)
+            commands += interface_commands(topology, network, node_address, interface)
             cluster.session(self.node).run("; ".join(f"ip {line}" for line in commands), within=cluster.boot_deadline)

@@ -59,7 +59,7 @@ class _VipFault(OnCluster):
         if settings is None or settings.vip is None:
             raise FaultError(f"no service {self.service!r} with an address in {cluster.topology.name}")
         for network in cluster.topology.networks_with("service"):
-            if settings.vip.address in cluster.topology.networks[network].subnet:
+            if any(settings.vip.address in subnet for subnet in cluster.topology.networks[network].subnets):
                 return str(settings.vip.address), network
         raise FaultError(f"{settings.vip.address} is in no service network")
 

@@ -11,6 +11,7 @@ from fenceline.judge.expectations.performance import workload_returns
 from fenceline.judge.expectations.predicates import Mode, Observation, Watch, predicate
 from fenceline.judge.timeline.history import History
 from fenceline.judge.timeline.requests import DIRECT, ROUTED, WRITES, requests_of
+from fenceline.judge.timeline.site_clients import connected_incidents, cut_off_times
 from fenceline.model.event import Expectation
 from fenceline.model.verdict import Harm
 
@@ -24,10 +25,21 @@ def _probe_returns(history: History, window: Expectation, service: str) -> list[
     return found
 
 
+def _site_returns(history: History, window: Expectation, service: str) -> list[Observation]:
+    found = []
+    for site, seen in connected_incidents(history, service).items():
+        if not cut_off_times(history, service, site).holds_at(window.t_ns):
+            end_ns = seen[-1].end_ns if seen else window.since_ns
+            since_ns = None if end_ns is None else max(end_ns, window.since_ns)
+            found.append(Observation(f"site {site}", since_ns, f"it does not answer in site {site}" * (not since_ns)))
+    return found
+
+
 #: Each returns one observation for each of its clients of a service: ``what`` names the client, and ``at_ns`` is since
 #: when it is answered again. If that is None, ``detail`` says why.
 CLIENT_KINDS: tuple[Callable[[History, Expectation, str], list[Observation]], ...] = (
     _probe_returns,
+    _site_returns,
     kept_client_returns,
     workload_returns,
 )

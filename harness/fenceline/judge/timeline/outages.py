@@ -30,13 +30,13 @@ from fenceline.model.verdict import Outage, Phase
 @once_per_run
 def service_outages(history: History, service: str) -> list[Outage]:
     """Return the outages and degraded periods of the reads and writes of ``service``, disjoint and in order."""
-    return [_outage(history, service, down) for down in downtime(history, service, DIRECT, WRITES)]
+    return [outage_of(history, service, down) for down in downtime(history, service, DIRECT, WRITES)]
 
 
 @once_per_run
 def routed_outages(history: History, service: str) -> list[Outage]:
     """Return the outages and degraded periods that the client behind a router saw."""
-    return [_outage(history, service, down) for down in downtime(history, service, ROUTED)]
+    return [outage_of(history, service, down) for down in downtime(history, service, ROUTED)]
 
 
 @once_per_run
@@ -44,12 +44,12 @@ def endpoint_outages(history: History, service: str) -> dict[str, list[Outage]]:
     """Return the outages of each further endpoint of ``service`` that has ever answered, and of each workload."""
     requests = requests_of(history, service, ENDPOINT)
     of_workloads = {
-        workload.title: [_outage(history, service, down) for down in workload_downtime(history, workload.name)]
+        workload.title: [outage_of(history, service, down) for down in workload_downtime(history, workload.name)]
         for workload in workloads_of(history, service)
     }
     return of_workloads | {
         name: [
-            _outage(history, service, down)
+            outage_of(history, service, down)
             for down in gap_downtime(history, [request for request in requests if request.recipient == name])
         ]
         for name in sorted({request.recipient or "" for request in requests if request.ok})
@@ -118,7 +118,7 @@ def _client_gaps(history: History, service: str) -> list[Span]:
     return [down.span for down in gap_downtime(history, availability_requests(history, service))]
 
 
-def _outage(history: History, name: str, down: Downtime) -> Outage:
+def outage_of(history: History, name: str, down: Downtime) -> Outage:
     """Return ``down`` with its owners and phases."""
     start_ns, end_ns = down.span.start_ns, down.span.end_ns
     begin, end = Edge(start_ns - down.begin_error_ns, start_ns), Edge(end_ns - down.end_error_ns, end_ns)

@@ -17,6 +17,8 @@ from fenceline.model.topology import Topology
 DIRECT, ROUTED, WRITES = "reply", "reply.routed", "append"
 #: The event kind for probes at a service's further addresses and ports.
 ENDPOINT = "reply.endpoint"
+#: The event kind for probes from inside a site.
+IN_SITE = "reply.site"
 #: The interval at which the client probes each service.
 PROBE_NS = SECOND // 100
 #: A gap between good replies up to this length is an outage only if a request in it failed.

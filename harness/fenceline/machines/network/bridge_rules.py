@@ -58,7 +58,7 @@ class BridgeRules:
             f"""
 table bridge {name} {{
     set lost {{ type ifname . ifname; elements = {{ {tap_pairs} }} }}
-    chain links {{ type filter hook forward priority -200; iifname . oifname @lost {_probability_match(percent)}drop; }}
+    chain links {{ type filter hook forward priority -200; iifname . oifname @lost {probability_match(percent)}drop; }}
 }}
 """,
         )
@@ -86,7 +86,7 @@ table bridge {name} {{
                 match = f"{port_match} {drop.packets.nft}".strip()
                 lines += [
                     f"add rule bridge {name} {chain} {match} counter name seen",
-                    f"add rule bridge {name} {chain} {match} {_probability_match(percent)}counter name dropped drop",
+                    f"add rule bridge {name} {chain} {match} {probability_match(percent)}counter name dropped drop",
                 ]
         self.run(["nft", "-f", "-"], "\n".join([*lines, ""]))
 
@@ -150,7 +150,7 @@ table bridge {name} {{
         return self.has_device(name)
 
 
-def _probability_match(percent: float) -> str:
+def probability_match(percent: float) -> str:
     """Return an nft expression that matches ``percent`` % of the packets at random, followed by a space."""
     # nft rejects a comparison that is always true.
     threshold = round(percent * 100)

@@ -19,12 +19,12 @@ from fenceline.host import rootless
 from fenceline.host.namespace import NETNS_DIR, entered_namespace, remove_namespace, run_command
 from fenceline.host.sandbox import sandbox_user_id
 from fenceline.journal.journal import Journal
-from fenceline.machines.network.bridge_rules import BridgeRules
+from fenceline.machines.network.client_host import QUICK_ARP, ClientHost, set_arp_cache
 from fenceline.machines.network.devices import HostDevices
+from fenceline.machines.network.site_paths import SitePaths
 from fenceline.machines.network.sockets import ETH_P_ARP, HostSockets
-from fenceline.machines.network.sticky_router import StickyRouter, neighbour_folders
 from fenceline.machines.network.tcpdump import Tcpdump
-from fenceline.model.addressing import address, bmc_address, harness_address, ipv6_commands, mac, pdu_address
+from fenceline.model.addressing import address, bmc_address, harness_address, interface_commands, mac, pdu_address
 from fenceline.model.topology import Topology
 
 # A cut cable is a port whose frames the switch drops in both directions. The tap itself stays up, because UML's network
@@ -39,7 +39,7 @@ table bridge {_LINKS_TABLE} {{
 """
 
 
-class Fabric(HostSockets, HostDevices, BridgeRules):
+class Fabric(HostSockets, HostDevices, SitePaths):
     """The namespace ``fl-<id>`` for ``topology``. Call ``create`` first.
 
     Raises:
@@ -49,6 +49,7 @@ class Fabric(HostSockets, HostDevices, BridgeRules):
     is_on_host = True
 
     def __init__(self, identity: str, topology: Topology, journal: Journal, clock: Clock = HOST_CLOCK) -> None:
+        SitePaths.__init__(self)
         self.clock = clock
         self.namespace = f"fl-{identity}"
         self.topology = topology
@@ -81,7 +82,7 @@ class Fabric(HostSockets, HostDevices, BridgeRules):
             if settings.role in ("management", "service"):
                 prefix = settings.subnet.prefixlen
                 lines.append(f"addr add {harness_address(topology, network)}/{prefix} dev {bridge}")
-                lines += ipv6_commands(topology, network, harness_address(topology, network), bridge)
+                lines += interface_commands(topology, network, harness_address(topology, network), bridge)
                 if settings.role == "management":
                     lines += [
                         f"addr add {bmc_address(topology, node)}/{prefix} dev {bridge}"
@@ -109,10 +110,7 @@ class Fabric(HostSockets, HostDevices, BridgeRules):
         """
         with self.entered():
             for network in (*self.topology.networks_with("service"), *self.topology.networks_with("management")):
-                settings = {"retrans_time_ms": 100, "delay_first_probe_time": 1, "base_reachable_time_ms": 2000}
-                for folder in neighbour_folders(self.topology.networks[network], self.bridge(network)):
-                    for name, value in settings.items():
-                        (folder / name).write_text(str(round(value * self.clock.time_scale)))
+                set_arp_cache(self.topology.networks[network], self.bridge(network), QUICK_ARP, self.clock.time_scale)
 
     def bridge(self, network: str) -> str:
         """Return the name of the bridge of ``network``."""
@@ -140,9 +138,9 @@ class Fabric(HostSockets, HostDevices, BridgeRules):
         with entered_namespace(self._fd):
             yield
 
-    def router(self) -> StickyRouter:
-        """Return a router whose ARP cache never expires."""
-        return StickyRouter(self)
+    def router(self, site: str = "") -> ClientHost:
+        """Return a router whose ARP cache never expires, or the host of the client in ``site``."""
+        return ClientHost(self, site)
 
     def capture(self, network: str, path: Path, snap_length: int, size: int) -> Tcpdump | None:
         """Start capturing ``network`` as described for ``Tcpdump``. Return None if the host lacks the tools."""
@@ -197,6 +195,7 @@ class Fabric(HostSockets, HostDevices, BridgeRules):
 
     def close(self) -> None:
         """Remove the namespace and everything in it. Idempotent."""
+        self.stop_delay_lines()
         if self._fd >= 0:
             os.close(self._fd)
             self._fd = -1

@@ -10,6 +10,7 @@ import functools
 import json
 from collections.abc import Sequence
 from dataclasses import dataclass, replace
+from ipaddress import IPv4Address, IPv4Network
 
 from fenceline.machines.network import frame_layout as layout
 
@@ -31,6 +32,8 @@ class Packets:
         to: The destination IPv4 address.
         announces: The IPv4 address that a gratuitous ARP packet announces.
         longer_than: A length in bytes, including the IP header, that the packet must exceed.
+        from_subnet: The IPv4 subnet of the sender's address.
+        is_multicast: Whether it must go to a multicast or broadcast address.
     """
 
     protocol: str = ""
@@ -39,6 +42,8 @@ class Packets:
     to: str = ""
     announces: str = ""
     longer_than: int = 0
+    from_subnet: str = ""
+    is_multicast: bool = False
 
     @property
     def nft(self) -> str:
@@ -60,6 +65,10 @@ class Packets:
             terms.append(f"{self.protocol} {'sport' if self.by_source_port else 'dport'} {port_set}")
         if self.longer_than:
             terms.append(f"meta length > {self.longer_than}")
+        if self.from_subnet:
+            terms.append(f"{'arp saddr ip' if self.protocol == 'arp' else 'ip saddr'} {self.from_subnet}")
+        if self.is_multicast:
+            terms.append("ether daddr & 01:00:00:00:00:00 == 01:00:00:00:00:00")
         return " ".join(terms)
 
     def matches(self, frame: bytes, length: int) -> bool:
@@ -68,6 +77,8 @@ class Packets:
         ``length`` is the length of its packet, or with segmentation offload that of the longest segment.
         """
         if self.longer_than and length <= self.longer_than:
+            return False
+        if (self.is_multicast and not frame[0] & 1) or (self.from_subnet and not self._is_from_subnet(frame)):
             return False
         if self.protocol == "arp":
             if frame[layout.ETHERTYPE] != layout.ARP:
@@ -92,6 +103,15 @@ class Packets:
         port = int.from_bytes(frame[start : start + 2], "big")
         return is_first_fragment and any(first <= port <= last for first, last in self.ports)
 
+    def _is_from_subnet(self, frame: bytes) -> bool:
+        is_arp = self.protocol == "arp"
+        sender = frame[layout.ARP_SENDER_IP if is_arp else layout.IP_SOURCE]
+        has_address = frame[layout.ETHERTYPE] == (layout.ARP if is_arp else layout.IPV4) and len(sender) == 4
+        return has_address and IPv4Address(sender) in _subnet(self.from_subnet)
+
+
+_subnet = functools.cache(IPv4Network)
+
 
 @functools.cache  # called for each frame that passes a simulated switch
 def _ip_bytes(text: str) -> bytes:
@@ -109,6 +129,22 @@ class Drop:
     packets: Packets
     senders: Sequence[Card] | None = None
     includes_harness: bool = False
+
+
+@dataclass(frozen=True, slots=True)
+class PathShaping:
+    """What happens to the ``packets`` on a path between two sites.
+
+    Attributes:
+        loss: The percentage that is dropped.
+        delay: Seconds by which each is late.
+        rate: A limit in bit/s for the whole path, or 0. A packet that would wait longer than 0.1 s is dropped.
+    """
+
+    loss: float = 0.0
+    delay: float = 0.0
+    rate: int = 0
+    packets: Packets = Packets()
 
 
 @dataclass(frozen=True, slots=True)

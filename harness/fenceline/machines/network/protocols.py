@@ -7,12 +7,12 @@ from __future__ import annotations
 
 import contextlib
 import socket
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Collection, Sequence
 from pathlib import Path
 from typing import Any, Protocol
 
 from fenceline.machines.network.measurement import Watch
-from fenceline.machines.network.packets import Drop, Shaping
+from fenceline.machines.network.packets import Drop, PathShaping, Shaping
 from fenceline.machines.network.sockets import FrameFilter
 
 
@@ -61,7 +61,8 @@ class Networks(Sockets, Protocol):
 
     def unplug(self, name: str) -> None: ...
     def is_plugged(self, name: str) -> bool: ...
-    def router(self) -> Router: ...
+    def router(self, site: str = "") -> Router:
+        """Return the router, or the host of the client in ``site``, whose ARP cache is that of the other probes."""
 
     # Sockets
 
@@ -102,6 +103,11 @@ class Networks(Sockets, Protocol):
 
     def drop_counts(self, name: str) -> tuple[int, int]:
         """Return how many packets the ``drop_packets`` rules called ``name`` matched, and how many they dropped."""
+
+    def shape_paths(self, name: str, paths: Collection[tuple[str, str]], shaping: PathShaping) -> None:
+        """Apply ``shaping`` to all networks on ``paths``, in addition to other rules. Only a loss can be extended to
+        further paths under the same ``name``. The harness's own access through the management network stays.
+        """
 
     def has_rules(self, name: str) -> bool: ...
     def remove_rules(self, name: str) -> None: ...

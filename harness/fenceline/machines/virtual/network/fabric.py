@@ -8,12 +8,14 @@ from __future__ import annotations
 import contextlib
 import socket
 import threading
+from collections.abc import Collection
 from ipaddress import ip_address
 from pathlib import Path
 
 from fenceline.core.clock import SECOND
 from fenceline.core.errors import HostError
 from fenceline.machines.network import frame_layout as layout
+from fenceline.machines.network.packets import PathShaping
 from fenceline.machines.network.sockets import FrameFilter
 from fenceline.machines.virtual.clock import VirtualClock
 from fenceline.machines.virtual.network.capture import PcapFile
@@ -21,11 +23,13 @@ from fenceline.machines.virtual.network.frames import Frame
 from fenceline.machines.virtual.network.host import Host
 from fenceline.machines.virtual.network.nic import NetworkCard
 from fenceline.machines.virtual.network.rules import SwitchRules
+from fenceline.machines.virtual.network.site_paths import path_rules
 from fenceline.machines.virtual.network.sockets import FrameSocket, TcpSocket, UdpSocket
 from fenceline.machines.virtual.network.switch import Port, Switch
 from fenceline.model.addressing import (
     address,
     bmc_address,
+    client_address,
     harness_address,
     mac,
     pdu_address,
@@ -54,6 +58,7 @@ class VirtualFabric(SwitchRules):
         self.cards: dict[tuple[str, str], NetworkCard] = {}  # by node and network
         self.hosts: dict[str, Host] = {}
         self.routers: dict[str, Host] = {}
+        self.site_clients: dict[str, dict[str, Host]] = {site: {} for site in topology.sites}  # then by network
         for number, (network, settings) in enumerate(topology.networks.items()):
             quality = settings.link_quality or LinkQuality()
             self.switches[network] = Switch(
@@ -79,6 +84,10 @@ class VirtualFabric(SwitchRules):
                     [*map(str, with_ipv6(topology, network, router_address(topology, network)))],
                     sticky=True,
                 )
+                for index, site in enumerate(topology.sites):
+                    own = [*map(str, with_ipv6(topology, network, client_address(topology, network, site)))]
+                    host = Host(calendar, self.switches[network], f"52:54:00:00:02:{index:02x}", own)
+                    self.site_clients[site][network] = host
 
     def create(self) -> None:
         """Begin the simulation."""
@@ -134,8 +143,14 @@ class VirtualFabric(SwitchRules):
     def capture(self, network: str, path: Path, snap_length: int, size: int) -> PcapFile:
         return PcapFile(self.clock.calendar, self.switches[network], path, snap_length, size)
 
-    def router(self) -> VirtualRouter:
-        return VirtualRouter(self)
+    def router(self, site: str = "") -> VirtualRouter:
+        return VirtualRouter(self, self.site_clients[site] if site else self.routers)
+
+    def shape_paths(self, name: str, paths: Collection[tuple[str, str]], shaping: PathShaping) -> None:
+        for path in sorted(paths):
+            for rule in path_rules(self, f"{name} {path}", path, shaping):
+                for switch in self.switches.values():
+                    switch.add(rule)
 
     # Cables
 
@@ -173,20 +188,20 @@ class VirtualFabric(SwitchRules):
 
 
 class VirtualRouter:
-    """The simulated counterpart of ``StickyRouter``: a router whose ARP cache never expires."""
+    """The simulated counterpart of ``ClientHost``, with one of ``hosts`` in each service network."""
 
-    def __init__(self, fabric: VirtualFabric) -> None:
-        self._fabric = fabric
+    def __init__(self, fabric: VirtualFabric, hosts: dict[str, Host]) -> None:
+        self._fabric, self._hosts = fabric, hosts
 
     def create(self) -> None:
         """Do nothing: the fabric has already created the router's hosts."""
 
     def tcp_socket(self, family: int = socket.AF_INET) -> TcpSocket:
         fabric = self._fabric
-        return TcpSocket(fabric.clock, lambda ip: fabric._host_of(fabric.routers, ip))
+        return TcpSocket(fabric.clock, lambda ip: fabric._host_of(self._hosts, ip))
 
     def flush_neighbours(self) -> None:
-        for host in self._fabric.routers.values():
+        for host in self._hosts.values():
             host.flush_neighbours()
 
     def close(self) -> None:

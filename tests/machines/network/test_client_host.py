@@ -12,7 +12,7 @@ from pathlib import Path
 import pytest
 from scapy.layers.l2 import ARP, Ether
 
-from fenceline.machines.network.sticky_router import StickyRouter
+from fenceline.machines.network.client_host import ClientHost
 from fenceline.model.load import load_topology
 from tests.clocks import WAIT_TIMEOUT_S, eventually
 from tests.fabrics import arp_answer, plugged, real_fabric, skip_unless
@@ -52,7 +52,7 @@ def rig():
     skip_unless("ip")
     with real_fabric(load_topology(TOPOLOGY)) as fabric, contextlib.ExitStack() as stack:
         cards = {node: Card(fabric, node, stack.enter_context(plugged(fabric, node, "service"))) for node in (A, B)}
-        router = StickyRouter(fabric)
+        router = ClientHost(fabric)
         stack.callback(router.close)
         router.create()
         with router.entered():
@@ -109,12 +109,12 @@ def test_a_flush_causes_one_new_request(rig):
 def test_nothing_is_left():
     skip_unless("ip")
     with real_fabric(load_topology(TOPOLOGY)) as fabric:
-        router = StickyRouter(fabric)
+        router = ClientHost(fabric)
         router.create()
-        assert "uplink0" in fabric.run(["ip", "-o", "link"])
+        assert "uplink" in fabric.run(["ip", "-o", "link"])
         router.close()
         router.close()
         # the kernel cleans up in the background
-        eventually(lambda: "uplink0" not in fabric.run(["ip", "-o", "link"]))
-    assert "uplink0" not in os.listdir("/sys/class/net")
+        eventually(lambda: "uplink" not in fabric.run(["ip", "-o", "link"]))
+    assert "uplink" not in os.listdir("/sys/class/net")
     assert not (Path("/var/run/netns") / fabric.namespace).exists()

@@ -1,0 +1,79 @@
+Feature: A Pacemaker cluster across two sites
+  DRBD replicates between the data centres A and B. The quorum device in site C decides which of them goes on.
+
+  Scenario: The site of the active node is lost
+    Given the topology "ledger-stretched" is up and "ledger" is answering
+    When site A is lost
+    Then "ledger" fails over to node b1 within 60 seconds
+    And every client of "ledger" is answered again within 60 seconds
+    And no acknowledged record of "ledger" is lost
+
+  Scenario Outline: Another site is lost
+    Given the topology "ledger-stretched" is up and "ledger" is answering
+    When site <site> is lost
+    Then "ledger" stays on node a1
+    And no acknowledged record of "ledger" is lost
+
+    Examples:
+      | site |
+      | B    |
+      | C    |
+
+  Scenario: The site of the active node is isolated
+    Given the topology "ledger-stretched" is up and "ledger" is answering
+    When the site of the active node is isolated
+    Then "ledger" fails over to node b1 within 60 seconds
+    And no acknowledged record of "ledger" is lost
+
+  Scenario: The link between the data centres is cut
+    Given the topology "ledger-stretched" is up and "ledger" is answering
+    When the link between site A and site B is cut
+    And 45 seconds pass
+    Then "ledger" answers within 15 seconds
+    And there is no split brain
+
+  Scenario: A slow and lossy link moves nothing
+    Given the topology "ledger-stretched" is up and "ledger" is answering
+    And the link between site A and site B has 20 ms latency
+    When the link between site A and site B loses 1 % of its packets
+    And the link between site A and site B is limited to 20000 kbit/s
+    Then nobody is fenced for 10 seconds
+    And "ledger" stays on node a1
+
+  @known_bad
+  Scenario Outline: With IPMI alone, the survivor cannot fence a site that is gone
+    Given the topology "ledger-stretched" is up and "ledger" is answering, with
+      """
+      fencing: {method: ipmi, sbd: null}
+      """
+    And the invariant "failover budget" is expected to be violated
+    When site A is <gone>
+    Then "ledger" stops answering within 10 seconds
+    And "ledger" does not answer for 65 seconds
+
+    Examples:
+      | gone     |
+      | lost     |
+      | isolated |
+
+  @known_bad
+  Scenario: An arbitrator in a data centre is lost with it
+    Given the topology "ledger-stretched" is up and "ledger" is answering, with
+      """
+      nodes: {arbiter: {site: A}}
+      """
+    And the invariant "failover budget" is expected to be violated
+    When site A is lost
+    Then "ledger" stops answering within 10 seconds
+    And "ledger" does not answer for 65 seconds
+
+  @known_bad
+  Scenario: An address cannot leave the subnet of its site
+    Given the topology "ledger-stretched" is up and "ledger" is answering, with
+      """
+      networks: {service: {site_subnets: {B: 192.168.112.0/24}}}
+      """
+    And the invariant "failover budget" is expected to be violated
+    When site A is lost
+    Then "ledger" stops answering within 10 seconds
+    And "ledger" does not answer for 65 seconds

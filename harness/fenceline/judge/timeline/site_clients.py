@@ -1,0 +1,67 @@
+"""The downtime of a service for the client in each site."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+
+from fenceline.judge.timeline.downtime import Downtime, request_downtime
+from fenceline.judge.timeline.fault_records import fault_records
+from fenceline.judge.timeline.history import History, once_per_run, times_of
+from fenceline.judge.timeline.incidents import incidents_of
+from fenceline.judge.timeline.intervals import IntervalSet
+from fenceline.judge.timeline.outages import outage_of
+from fenceline.judge.timeline.ownership import ownership_intervals
+from fenceline.judge.timeline.requests import IN_SITE, requests_of
+from fenceline.model.verdict import Incident
+
+
+@once_per_run
+def _downtimes(history: History, service: str) -> dict[str, list[Downtime]]:
+    requests = requests_of(history, service, IN_SITE)
+    by_site = {site: [each for each in requests if each.recipient == site] for site in history.topology.sites}
+    return {site: request_downtime(history, service, [own], history.end_ns) for site, own in by_site.items() if own}
+
+
+def site_incidents(history: History, service: str) -> dict[str, list[Incident]]:
+    """Return the incidents that the client in each site saw, by the site. Sites without a probe are left out."""
+    return {
+        site: incidents_of(history, service, [outage_of(history, service, down) for down in downs])
+        for site, downs in _downtimes(history, service).items()
+    }
+
+
+def cut_off_times(history: History, service: str, site: str) -> IntervalSet:
+    """Return the times in which a confirmed fault cut ``site`` off, unless ``service`` ran in another that it reached.
+
+    No cluster can serve both sides of a cut.
+    """
+    topology, times = history.topology, IntervalSet()
+    records = [record for record in fault_records(history) if record.confirmed_ns is not None]
+    for other in topology.sites:
+        times |= [record.span for record in records if (site, other) in record.impact.dead_paths]
+    for node in topology.service_nodes if topology.services[service].active == "one" else ():
+        if (other := topology.nodes[node].site) != site:
+            cuts = [record.span for record in records if (site, other) in record.impact.dead_paths]
+            times -= times_of(ownership_intervals(history, service, node)) - cuts
+    return times
+
+
+@once_per_run
+def connected_incidents(history: History, service: str) -> dict[str, list[Incident]]:
+    """Like ``site_incidents``, without the ``cut_off_times``."""
+    found = {}
+    for site, downs in _downtimes(history, service).items():
+        cut_off, outages = cut_off_times(history, service, site), []
+        for down in downs:
+            for span in IntervalSet([down.span]) - cut_off:
+                is_first, is_last = span.start_ns == down.span.start_ns, span.end_ns == down.span.end_ns
+                part = replace(
+                    down,
+                    span=span,
+                    begin_error_ns=min(down.begin_error_ns, span.length_ns) * is_first,
+                    end_error_ns=min(down.end_error_ns, span.length_ns) * is_last,
+                    is_over=down.is_over or not is_last,
+                )
+                outages.append(outage_of(history, service, part))
+        found[site] = incidents_of(history, service, outages)
+    return found
