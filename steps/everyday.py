@@ -80,6 +80,14 @@ def keeps_quorum(context: ScenarioContext, node: str | None = None) -> None:
     Scenario(context).expect("keeps quorum", node=node)
 
 
+@given("there are no failed resource actions")
+@then("there are no failed resource actions")
+@needs("fail counts")
+def no_failed_actions(context: ScenarioContext) -> None:
+    """Assert that the cluster's status lists none. It keeps one until a cleanup, or the ``failure-timeout``."""
+    Scenario(context).expect_state(lambda: "; ".join(context.cluster.state().failures), "no failed resource action")
+
+
 @given("the cluster is healthy")
 @then("the cluster is healthy")
 @detects(Harm.NO_RECOVERY)

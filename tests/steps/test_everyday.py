@@ -89,6 +89,12 @@ def test_quorum_that_has_come_back_was_not_kept(context, after_fault, emit):
     red(everyday.keeps_quorum, context)
 
 
+def test_failed_actions(context):
+    green(everyday.no_failed_actions, context)
+    context.cluster.stack.changes["failures"] = ("www_monitor_5000 on rs-01",)
+    red(everyday.no_failed_actions, context, match="www_monitor_5000")
+
+
 def test_health(context):
     green(everyday.is_healthy, context)
     context.cluster.machines["rs-02"].power_off()

@@ -21,6 +21,7 @@ from fenceline.faults.network.cables import CutOneByOne
 from fenceline.faults.network.traffic import NodeTraffic
 from fenceline.faults.process.hang import DaemonHang, DaemonRespawnLoop, ServiceHang, service_daemon
 from fenceline.faults.process.kill import DaemonKill, ServiceKill
+from fenceline.faults.process.named import ProcessHang, ProcessKill
 from fenceline.faults.state import ActiveFault
 from fenceline.stacks.attached import AttachedStack, RestoresConfiguration
 
@@ -70,7 +71,10 @@ LIVE_FAULTS = {
     "daemon-kill": "kill the daemon with SIGKILL",
     "daemon-respawn-loop": "kill the daemon with SIGKILL twice a second",
     "daemon-hang": "stop the daemon with SIGSTOP",
-    "service-kill": "kill the application with SIGKILL",
+    "service-kill": "kill the application with SIGKILL, or stop it with systemctl or SIGTERM",
+    "process-kill": "kill the named processes with SIGKILL",
+    "process-hang": "stop the named processes with SIGSTOP",
+    "filesystem-freeze": "fsfreeze -f",
     "service-hang": "stop the application with SIGSTOP",
     "agent-fails": "mount a wrapper over the resource agent, which fails the action",
     "agent-slow": "mount a wrapper over the resource agent, which delays the action",
@@ -163,6 +167,8 @@ def describe(fault: Fault, cluster: LiveCluster) -> str:
         return f"{text} (power: {', '.join(switches)})"
     if isinstance(fault, ServiceKill | ServiceHang):
         return f"{text} (process: {cluster.settings.services[fault.service].process})"
+    if isinstance(fault, ProcessKill | ProcessHang):
+        return f"{text} ({fault.kind}: {fault.named})"
     if isinstance(fault, DaemonKill | DaemonRespawnLoop | DaemonHang):
         return f"{text} (process: {fault.daemon})"
     return text

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import contextlib
 import shlex
+from collections.abc import Mapping
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Annotated, Any, ClassVar
 
@@ -13,7 +14,7 @@ from fenceline.faults.boot import is_up_after_boot, require_setup_done, wait_unt
 from fenceline.faults.claims import Claim, guest_claim
 from fenceline.faults.node import GuestFault, wait_for_tick
 from fenceline.faults.parameters import Choice, Count, Percent, Seconds
-from fenceline.faults.step_text import StepText
+from fenceline.faults.step_text import StepContext, StepText
 from fenceline.impacts import common_impacts
 from fenceline.model.impact import Impact
 from fenceline.storage.local_disks import local_disks
@@ -79,6 +80,12 @@ class IoLoad(Load):
         return cluster.backend.loads.disk(self.node, self.seconds, self.workers)
 
 
+def _disk_with_data(context: StepContext, arguments: Mapping[str, Any]) -> str:
+    topology = context.cluster.topology
+    has_shared_disk = any(service.filesystem for service in topology.services.values())
+    return "service" if has_shared_disk and not local_disks(topology, arguments["node"]) else "data"
+
+
 @fault
 @dataclass(frozen=True)
 class DiskFull(GuestFault):
@@ -95,7 +102,8 @@ class DiskFull(GuestFault):
         "node={active} disk=data",
     )
     inject_steps: ClassVar[tuple[StepText, ...]] = (
-        StepText("the <disk:log=logs|service|data> disk of <node> is full"),
+        StepText("the <disk:log=logs|service> disk of <node> is full"),
+        StepText("the data disk of <node> is full", disk=_disk_with_data),
     )
 
     def incompatibility(self, topology: Topology) -> str | None:

@@ -27,6 +27,7 @@ if TYPE_CHECKING:
 FAMILY = ("Process and CPU", "inside the guest", "the fault ends by itself, or the cluster repairs it")
 
 _HEAL_STEPS = (StepText("the CPU load is removed"), StepText("the CPU load of <node> is removed"))
+_STOP_TIMEOUT_S = 90.0  # systemd's default
 _CHILD_EXIT_TIMEOUT_S = 3.0  # time that the children of a killed process may take to exit
 
 
@@ -189,16 +190,20 @@ class DaemonKill(OneShot, OnNode):
 @dataclass(frozen=True)
 class ServiceKill(OneShot, OnNode):
     """Kills the application of ``service`` with SIGKILL on ``node``, which must be running it. For a kernel NFS server,
-    its threads are stopped instead.
+    its threads are stopped instead. With ``how`` stopped, it ends cleanly, as if an administrator had stopped it
+    without telling the cluster: with ``systemctl stop`` if it is a unit, and otherwise with SIGTERM.
     """
 
     service: Service
+    how: Annotated[str, Choice(("killed", "stopped")), "how it ends"] = "killed"
     name: ClassVar[str] = "service-kill"
     on_serving_node: ClassVar[bool | None] = True
     needs: ClassVar[tuple[str, ...]] = ("process {service}",)
     inject_steps: ClassVar[tuple[StepText, ...]] = (
         StepText("the process of <service> is killed", node=serving_node),
         StepText("the process of <service> is killed on <node>"),
+        StepText("the process of <service> is stopped behind the cluster's back", node=serving_node, how="stopped"),
+        StepText("the process of <service> is stopped behind the cluster's back on <node>", how="stopped"),
     )
 
     def impact(self, topology: Topology) -> Impact:
@@ -206,8 +211,12 @@ class ServiceKill(OneShot, OnNode):
 
     def inject(self, cluster: ClusterHandle) -> None:
         daemon = service_daemon(cluster, self.service)
-        if not daemon.kill_command:
-            signal_service(cluster, self.node, self.service, "SIGSTOP", "SIGKILL")
+        if self.how == "stopped" and daemon.agent.startswith("systemd:"):
+            unit = daemon.agent.removeprefix("systemd:")
+            cluster.session(self.node).run(["systemctl", "stop", "--no-block", "--", unit], within=15)
+        elif not daemon.kill_command:
+            signals = ("SIGSTOP", "SIGKILL") if self.how == "killed" else ("SIGTERM",)
+            signal_service(cluster, self.node, self.service, *signals)
         elif not cluster.session(self.node).run(daemon.kill_command, within=15, check=False).ok:
             raise FaultError(f"no {daemon.name} runs on {self.node}")
 
@@ -217,7 +226,7 @@ class ServiceKill(OneShot, OnNode):
             waited = wait_for_event(
                 cluster,
                 is_event(Listen, self.node, port=port, present=False),
-                3,
+                3 if self.how == "killed" else _STOP_TIMEOUT_S,
                 f"port {port} of {self.node} to close",
                 since_ns,
             )

@@ -10,8 +10,9 @@ from dataclasses import dataclass, field
 from decimal import Decimal
 from typing import NamedTuple
 
+from fenceline.model.guarantees import DATABASE_PROTOCOLS
 from fenceline.model.storage import storage_kinds_in
-from fenceline.model.topology import Topology
+from fenceline.model.topology import Service, Topology
 from fenceline.scenario.grammar import vocabulary
 from fenceline.scenario.roles import ROLE
 from fenceline.stacks.capabilities import capabilities_of
@@ -120,7 +121,7 @@ class Names:
         if len(replicated) == 1:
             (disk,) = (disk for kind in storage_kinds_in(topology) if kind.promotes for disk in kind.disks(topology))
             networks.setdefault("replication", getattr(disk, "network", None) or topology.networks_with("storage")[0])
-        applications = [(daemon.name, name) for name, each in topology.services.items() for daemon in each.daemons]
+        applications = [(alias, name) for name, each in topology.services.items() for alias in _aliases(each)]
         counts = Counter(application for application, _ in applications)
         others = {application: ("", name) for application, name in applications if counts[application] == 1}
         others |= {name: ("daemon", name) for name in offered("daemon ")}
@@ -129,6 +130,12 @@ class Names:
         choices = {"service": topology.services, "drbd": replicated, "resource": replicated, "seconds": budgets_s}
         defaults = {placeholder: min(values) for placeholder, values in choices.items() if len(values) == 1}
         return cls(tuple(topology.nodes), networks, others, defaults, capabilities, len(topology.cluster_nodes) == 2)
+
+
+def _aliases(service: Service) -> list[str]:
+    """Return the words for the applications of ``service``: their names, those of their processes, and "database"."""
+    names = [name for daemon in service.daemons for name in (daemon.name, daemon.process_name)]
+    return list(dict.fromkeys(names + ["database"] * (service.protocol in DATABASE_PROTOCOLS)))
 
 
 def stem(word: str) -> str:

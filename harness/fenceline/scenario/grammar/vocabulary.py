@@ -156,6 +156,7 @@ IDIOMS = {
     "cpu put busy NUMBER %, cpu run NUMBER %, under cpu busy NUMBER %",
     "cpu 100 % busy": "cpu saturate",
     "cpu busy": "cpu saturate",
+    "disk full": "disk fill up, disk fill, disk run full",
     "fence device stop answer": "fence device no answer",
     "cpu busy remove": "cpu busy stop, cpu busy end, cpu overload stop, cpu overload end, cpu overload remove, "
     "cpu busy healthy, cpu busy remove from, cpu overload remove from",
@@ -241,6 +242,7 @@ IDIOMS = {
     "wait cluster healthy, wait cluster to healthy, wait cluster settle, wait cluster to settle",
     "all node online": "all node rejoin",
     "NODE rejoin": "NODE back cluster",
+    "no fail service action": "no fail action",
     # data
     "no acknowledge record lose": "no record lose, never record lose, all record survive, record survive, "
     "all acknowledge record survive, all acknowledge record present, all record present, "
@@ -275,8 +277,7 @@ HINTS = {
     "NETWORK split two halves": "split, split_brain",
     "all fault heal": "heal, restore, remove, stop late",
     "iscsi target stop": "storage network cut, storage network no answer",
-    "cluster healthy": "all node up, NAME answer, NAME run, no fail action, no fail service action, wait drbd sync, "
-    "wait NODE rejoin, cluster stable",
+    "cluster healthy": "all node up, NAME answer, NAME run, wait drbd sync, wait NODE rejoin, cluster stable",
     "NAME run NODE": "NAME run survivor, NAME run other, NODE active, NODE primary, NAME answer from NODE",
     "NAME failover": "NODE failover, failover from NODE, failback",
     "NAME answer": "NAME run",
