@@ -20,6 +20,7 @@ from fenceline.bring_up.builder import MachinePlan, Secrets, make_folder, make_s
 from fenceline.bring_up.cached_disks import cached_result, keep_in_cache, not_provisioned
 from fenceline.bring_up.filled_disks import filled_disks
 from fenceline.bring_up.guests import Guests, changed_versions
+from fenceline.bring_up.name_server import serve_names
 from fenceline.bring_up.rollout import Rollout
 from fenceline.bring_up.sites import connect_sites
 from fenceline.bring_up.snapshots import SavedState, Snapshot, configuration_hash
@@ -217,6 +218,8 @@ class BuiltCluster(Cluster):
             client_host.create()
         connect_sites(self.fabric, topology)
         self.loop = ObserverLoop(self.log, self.fabric)
+        if topology.names == "dns" and not topology.is_blank:
+            self._undo.callback(serve_names(self.fabric, topology, self.loop).close)
         self._undo.callback(self.loop.stop)
         fabric = cast("Fabric", self.fabric)  # each kind of driver makes the fabric that it needs
         context = DriverContext(

@@ -10,6 +10,7 @@ import json
 import re
 import shlex
 from collections.abc import Mapping, Sequence
+from ipaddress import IPv4Address
 from pathlib import Path
 from types import MappingProxyType
 from typing import Any
@@ -18,7 +19,7 @@ from fenceline.guest import lock_holder
 from fenceline.guest.bond import LOAD_DRIVER, bond_commands, bond_of
 from fenceline.guest.seed import SeedDisk
 from fenceline.guest.ssh import KeyPair
-from fenceline.model.addressing import address, device, interface_commands, mac
+from fenceline.model.addressing import address, device, interface_commands, mac, name_server_address
 from fenceline.model.service import Daemon, Service
 from fenceline.model.stack_protocols import ConfiguresMembership
 from fenceline.model.topology import Topology
@@ -90,6 +91,8 @@ def create_seed_disk(
     # pvpanic reports a guest's panic to QEMU at once. User-Mode Linux, whose root disk is /dev/ubda, does not need it.
     seed.setup.append("[ -e /dev/ubda ] || modprobe -q pvpanic-mmio")
     seed.setup += _network_commands(topology, node)
+    if topology.names == "dns" and not topology.is_blank:
+        seed.setup += _name_server_commands(topology)
     seed.units.append("ssh.service")
     add_agent(topology, node, seed, extra_agent_settings)
     # The agent reads the journal from the kernel log, which needs no further process.
@@ -135,19 +138,36 @@ def add_rc_local(seed: SeedDisk, lines: Sequence[str]) -> None:
         seed.late.append("bash /etc/fenceline/rc.local")
 
 
-def etc_hosts(topology: Topology) -> str:
-    """Return the text of /etc/hosts. Its first line is that of localhost."""
+def host_addresses(topology: Topology) -> dict[str, IPv4Address]:
+    """Return the address of each machine's name."""
     # A cluster node's name resolves to its heartbeat address, as cluster software expects. Other names resolve to the
     # management address.
-    lines = ["127.0.0.1 localhost"]
+    addresses = {}
     for name in topology.nodes:
         heartbeat_networks = topology.networks_with("heartbeat") or topology.stack.heartbeat_networks(topology)
         heartbeat_networks = heartbeat_networks or topology.networks_with("service")
         candidates = heartbeat_networks if name in topology.service_nodes else topology.networks_with("management")
         networks = [network for network in candidates if network in topology.networks_of(name)]
         if networks:
-            lines.append(f"{address(topology, name, networks[0])} {name}")
-    return "\n".join(lines) + "\n"
+            addresses[name] = address(topology, name, networks[0])
+    return addresses
+
+
+def etc_hosts(topology: Topology) -> str:
+    """Return the text of /etc/hosts. Its first line is that of localhost."""
+    return "127.0.0.1 localhost\n" + "".join(f"{ip} {name}\n" for name, ip in host_addresses(topology).items())
+
+
+def _name_server_commands(topology: Topology) -> list[str]:
+    """Return the commands that take Fenceline's lines out of /etc/hosts, and name the name server."""
+    deletions = ";".join(f"/^{line}$/d" for line in etc_hosts(topology).splitlines()[1:])
+    resolver = f"rm -f /etc/resolv.conf; echo nameserver {name_server_address(topology)} >/etc/resolv.conf"
+    return [f"sed -i '{deletions}' /etc/hosts", resolver]
+
+
+def late_network_file(network: str) -> str:
+    """Return the file with the seconds by which ``network`` is late in the next boot."""
+    return f"/var/lib/fenceline/late-{network}"
 
 
 def _network_commands(topology: Topology, node: str) -> list[str]:
@@ -169,12 +189,19 @@ def _network_commands(topology: Topology, node: str) -> list[str]:
             f"{mac(topology, node, network)} ]; then name=${{card##*/}}; "
             f'[ "$name" = {device_name} ] || ip link set "$name" down name {device_name}; fi; done',
             *(bond_commands(topology, node, network, bond) if (bond := bond_of(topology, node, network)) else ()),
-            f"ip link set {device_name} up",
-            f"ip addr add {node_address}/{prefix} brd + dev {device_name}",
         ]
+        bring_up = [f"ip link set {device_name} up", f"ip addr add {node_address}/{prefix} brd + dev {device_name}"]
         if topology.networks[network].subnet6:
-            lines.append("modprobe ipv6")
-        lines += [f"ip {command}" for command in interface_commands(topology, network, node_address, device_name)]
+            bring_up.append("modprobe ipv6")
+        bring_up += [f"ip {command}" for command in interface_commands(topology, network, node_address, device_name)]
+        late = late_network_file(network)
+        lines += [
+            f"if [ -e {late} ]; then read -r delay <{late}; rm {late}",
+            f"(sleep $delay; {'; '.join(bring_up)}) </dev/null >/dev/null 2>&1 &",
+            "else",
+            *bring_up,
+            "fi",
+        ]
     return lines
 
 

@@ -144,6 +144,11 @@ def hypervisor_address(topology: TopologyFields) -> IPv4Address:
     return harness_address(topology, topology.networks_with("management")[0])
 
 
+def name_server_address(topology: TopologyFields) -> IPv4Address:
+    """Return the address of the name server: that of the harness in the management network."""
+    return hypervisor_address(topology)
+
+
 def router_address(topology: TopologyFields, network: str) -> IPv4Address:
     """Return the address of the routed client's router in the service ``network``."""
     return _free_address(topology, network, _ROUTER)

@@ -190,6 +190,8 @@ def _node_problems(topology: TopologyFields) -> list[str]:
         count = len(topology.nodes_with(role))
         if count > limit:
             problems.append(f"nodes: {count} machines with the role {role}, at most {limit} are supported")
+    if topology.names == "dns" and any(map(topology.has_cloud_image, topology.nodes)):
+        problems.append("names: dns is not supported with guest.image")
     if CLIENT_NAME in topology.nodes:
         problems.append(f"nodes.{CLIENT_NAME}: this name is reserved for Fenceline's own client address")
     for name, node in topology.nodes.items():

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 from ipaddress import IPv4Address
-from itertools import permutations
 from typing import TYPE_CHECKING, Annotated
 
 from pydantic import BeforeValidator, Field
@@ -68,7 +67,7 @@ def fence_devices_in(topology: TopologyFields, site: str) -> list[IPv4Address]:
 
 def paths_between(first: str, second: str) -> frozenset[Path]:
     """Return both directions between two places."""
-    return frozenset(permutations((first, second)))
+    return frozenset({(first, second), (second, first)})
 
 
 def paths_of(topology: TopologyFields, site: str) -> frozenset[Path]:

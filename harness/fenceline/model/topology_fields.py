@@ -210,6 +210,11 @@ class TopologyFields(Strict):
     journal: Literal["volatile", "persistent"] = Field(
         "volatile", description="persistent: journald's log survives reboots"
     )
+    names: Literal["hosts", "dns"] = Field(
+        "hosts",
+        exclude_if=lambda source: source == "hosts",
+        description="where the machines look each other up: in /etc/hosts, or at a name server",
+    )
     nodes: dict[NodeName, Node] = Field(min_length=1)
     networks: dict[Name, Network] = Field(min_length=1)
     site_links: tuple[SiteLink, ...] = Field(

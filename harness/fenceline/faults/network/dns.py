@@ -31,7 +31,8 @@ _SLOW_LOOKUP_S = 1.5  # a lookup that takes this long was waiting for a server
 class DnsGone(GuestFault):
     """Makes the name server of ``node`` unreachable. Every DNS lookup waits for its timeout and then fails.
 
-    Queries are routed to a dummy interface, so that they are lost instead of being refused immediately.
+    Queries are routed to a dummy interface, so that they are lost instead of being refused immediately. The
+    machines' own names depend on it only if the topology has ``names: dns``.
     """
 
     name: ClassVar[str] = "dns-gone"
@@ -39,18 +40,19 @@ class DnsGone(GuestFault):
     claimed_resource: ClassVar[str] = "the name server"
 
     def impact(self, topology: Topology) -> Impact:
-        # Nothing in the cluster depends on DNS, but a program that makes a lookup anyway is delayed.
+        # A cluster should not depend on DNS, but a program that makes a lookup anyway is delayed.
         return Impact(slower_s=2 * _LOOKUP_TIMEOUT_S)
 
     def inject(self, cluster: ClusterHandle) -> None:
+        # Where names depend on it, the resolver keeps its own timeouts.
+        options = "" if cluster.topology.names == "dns" else f"options timeout:{_LOOKUP_TIMEOUT_S:g} attempts:1\\n"
         self._run(
             cluster,
             f"[ ! -e {_BACKUP} ] || exit 3; cat {_RESOLV_CONF} > {_BACKUP} 2>/dev/null || : > {_BACKUP}; "
             f"ip link add fl-nodns type dummy && ip link set fl-nodns arp off up && "
             f"ip route add {_SILENT_SERVER}/32 dev fl-nodns; "
             f"ln -sf {_FAULTY_CONF} {_RESOLV_CONF}; "
-            f"printf 'nameserver {_SILENT_SERVER}\\noptions timeout:{_LOOKUP_TIMEOUT_S:g} attempts:1\\n' "
-            f"> {_RESOLV_CONF}",
+            f"printf 'nameserver {_SILENT_SERVER}\\n{options}' > {_RESOLV_CONF}",
         )
 
     def _time_lookup(self, cluster: ClusterHandle) -> float:

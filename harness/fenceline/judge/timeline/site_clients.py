@@ -40,8 +40,8 @@ def cut_off_times(history: History, service: str, site: str) -> IntervalSet:
     for other in topology.sites:
         times |= [record.span for record in records if (site, other) in record.impact.dead_paths]
     for node in topology.service_nodes if topology.services[service].active == "one" else ():
-        if (other := topology.nodes[node].site) != site:
-            cuts = [record.span for record in records if (site, other) in record.impact.dead_paths]
+        if (place := topology.nodes[node].site) != site:
+            cuts = [record.span for record in records if (site, place) in record.impact.dead_paths]
             times -= times_of(ownership_intervals(history, service, node)) - cuts
     return times
 
