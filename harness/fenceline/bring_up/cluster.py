@@ -49,7 +49,7 @@ from fenceline.machines.drivers import (
     resolve_driver_name,
 )
 from fenceline.machines.image.store import using_image
-from fenceline.machines.network.protocols import HostNetworks
+from fenceline.machines.network.protocols import HostNetworks, Router
 from fenceline.machines.protocol import DriverContext, ForksMachines, HasListCommand, Machine, Power, SavesMachines
 from fenceline.machines.supported_host import require_supported_host
 from fenceline.model.addressing import hypervisor_address
@@ -204,23 +204,7 @@ class BuiltCluster(Cluster):
         self.journal = open_journal(self.identity, self._undo)
         self.folder = make_folder(topology, self.identity, self.journal, self._secrets, self._undo)
         self.consoles.mkdir(0o700, parents=True, exist_ok=True)
-        self.fabric = make_fabric(
-            self.options.driver, self.options.uri, self.identity, topology, self.journal, self.clock
-        )
-        self._undo.callback(self.fabric.close)
-        self.fabric.create()
-        if needs_network(self.options.driver, self.options.uri):
-            write_access(self.folder, topology, self._secrets.host_key, cast(HostNetworks, self.fabric).command([]))
-        self.router = self.fabric.router()
-        site_hosts = {site: self.fabric.router(site) for site in topology.sites}
-        for client_host in (self.router, *site_hosts.values()):
-            self._undo.callback(client_host.close)
-            client_host.create()
-        connect_sites(self.fabric, topology)
-        self.loop = ObserverLoop(self.log, self.fabric)
-        if topology.names == "dns" and not topology.is_blank:
-            self._undo.callback(serve_names(self.fabric, topology, self.loop).close)
-        self._undo.callback(self.loop.stop)
+        site_hosts = self._build_networks()
         fabric = cast("Fabric", self.fabric)  # each kind of driver makes the fabric that it needs
         context = DriverContext(
             image, fabric, self.journal, self._on_power, self.folder, self.clock, self.progress.notice
@@ -286,6 +270,28 @@ class BuiltCluster(Cluster):
         # start the cluster nodes last: they wait for the storage host
         for node in sorted(topology.nodes, key=lambda name: topology.nodes[name].role == "cluster"):
             self.machines[node].start()
+
+    def _build_networks(self) -> dict[str, Router]:
+        """Create the fabric and what Fenceline itself runs in it. Return the host of the client in each site."""
+        topology = self.topology
+        self.fabric = make_fabric(
+            self.options.driver, self.options.uri, self.identity, topology, self.journal, self.clock
+        )
+        self._undo.callback(self.fabric.close)
+        self.fabric.create()
+        if needs_network(self.options.driver, self.options.uri):
+            write_access(self.folder, topology, self._secrets.host_key, cast(HostNetworks, self.fabric).command([]))
+        self.router = self.fabric.router()
+        site_hosts = {site: self.fabric.router(site) for site in topology.sites}
+        for client_host in (self.router, *site_hosts.values()):
+            self._undo.callback(client_host.close)
+            client_host.create()
+        connect_sites(self.fabric, topology)
+        self.loop = ObserverLoop(self.log, self.fabric)
+        if topology.names == "dns" and not topology.is_blank:
+            self._undo.callback(serve_names(self.fabric, topology, self.loop).close)
+        self._undo.callback(self.loop.stop)
+        return site_hosts
 
     @cached_property
     def client_topology(self) -> Topology:
