@@ -47,8 +47,9 @@ fencing:
 services:
   ledger:
     group:
-      - {kind: filesystem, drbd: r0, mountpoint: /srv/ledger, monitor_depth: 20}
+      # DRBD suspends all I/O until its lost peer counts as fenced. A monitor that gives up sooner restarts the service.
+      - {kind: filesystem, drbd: r0, mountpoint: /srv/ledger, monitor_depth: 20, extra: &patient {operations: {monitor: {timeout: 60s}}}}
       - {kind: vip, address: 192.168.110.244, extra: {parameters: {nic: eth1, arp_count_refresh: 1}}}
-      - {kind: daemon, name: ledger, agent: "ocf:fenceline:ledger", deep_monitor: 5s}
+      - {kind: daemon, name: ledger, agent: "ocf:fenceline:ledger", deep_monitor: 5s, extra: *patient}
     domain: {nodes: [a1, b1], ordered: true, failback: false}
     failover_budget: 60s

@@ -4,8 +4,7 @@ Feature: Patroni across three sites
   Scenario Outline: A site is lost
     Given the topology "pgsql-patroni-sites" is up and "pgsql" is answering
     When the site of <node> is lost
-    And 45 seconds pass
-    Then "pgsql" answers within 15 seconds
+    Then "pgsql" answers within 45 seconds
     And no acknowledged record of "pgsql" is lost
 
     Examples:

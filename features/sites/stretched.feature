@@ -28,8 +28,8 @@ Feature: A Pacemaker cluster across two sites
   Scenario: The link between the data centres is cut
     Given the topology "ledger-stretched" is up and "ledger" is answering
     When the link between site A and site B is cut
-    And 45 seconds pass
-    Then "ledger" answers within 15 seconds
+    Then exactly one node is fenced within 60 seconds
+    And "ledger" answers within 60 seconds
     And there is no split brain
 
   Scenario: A slow and lossy link moves nothing

@@ -52,6 +52,12 @@ def test_a_cut_that_was_not_confirmed_excuses_nothing():
     assert probed("site-isolated", {"B": (10, 60)}, confirmed=False, site="B").check(CHECK).verdict is Verdict.FAIL
 
 
+@pytest.mark.parametrize("fault", ["site-lost", "site-isolated"])
+@pytest.mark.parametrize("site", "AC")
+def test_the_loss_of_one_site_does_not_excuse_another(fault, site):
+    assert probed(fault, {"B": (10, 60)}, site=site).check(CHECK).verdict is Verdict.FAIL
+
+
 def test_a_slow_link_excuses_nothing():
     log = probed("site-link-slow", {"B": (10, 60)}, site="A", other="B", latency=0.1)
     assert log.check(CHECK).verdict is Verdict.FAIL

@@ -37,7 +37,7 @@ _CLEANUP = "When failed actions are cleaned up"
 def single_losses(topology: Topology, name: str, budget_s: float) -> Iterator[Scenario]:
     """Yield a scenario for each network, path and device, in which the service ``name`` must go on."""
     answers = f'Then "{name}" answers within {budget_s:g} seconds'
-    yield from _site_losses(topology, name, budget_s)
+    yield from _site_losses(topology, answers)
     yield from _network_losses(topology, name, answers)
     yield from _bond_losses(topology, answers)
     yield from _disk_losses(topology, name, answers)
@@ -86,12 +86,12 @@ def _networks_with_data(topology: Topology) -> set[str]:
     return networks
 
 
-def _site_losses(topology: Topology, name: str, budget_s: float) -> Iterator[Scenario]:
+def _site_losses(topology: Topology, answers: str) -> Iterator[Scenario]:
     faults = [f"site {site} is {how}" for how in ("lost", "isolated") for site in topology.sites]
     faults += [f"the link between site {a} and site {b} is cut" for a, b in combinations(topology.sites, 2)]
     for fault in faults if len(topology.sites) > 1 else ():
         # A site that is cut off may go on answering until it has given up its quorum.
-        steps = (f"When {fault}", f"When {math.ceil(budget_s)} seconds pass", f'Then "{name}" answers within 5 seconds')
+        steps = (f"When {fault}", f"When {_notice_s(topology)} seconds pass", answers)
         yield Scenario("site", fault[0].upper() + fault[1:], steps)
 
 

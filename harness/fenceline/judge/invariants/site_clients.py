@@ -16,8 +16,8 @@ from fenceline.model.verdict import CheckResult, Harm
     order=247,
     violated_when=(
         "For the client in a site, an incident exceeded the failover budget and also ended more than 3 s after the "
-        "clients outside were served again. The time in which a confirmed fault cuts that site off from another does "
-        "not count, unless the service runs in a third site that it still reaches."
+        "clients outside were served again. The time in which that site is lost or isolated does not count, nor the "
+        "time in which its link to the site of the service is cut."
     ),
 )
 def clients_in_each_site(history: History) -> CheckResult:

@@ -12,6 +12,7 @@ from fenceline.judge.timeline.intervals import IntervalSet
 from fenceline.judge.timeline.outages import outage_of
 from fenceline.judge.timeline.ownership import ownership_intervals
 from fenceline.judge.timeline.requests import IN_SITE, requests_of
+from fenceline.model.sites import OUTSIDE, Path
 from fenceline.model.verdict import Incident
 
 
@@ -30,19 +31,21 @@ def site_incidents(history: History, service: str) -> dict[str, list[Incident]]:
     }
 
 
-def cut_off_times(history: History, service: str, site: str) -> IntervalSet:
-    """Return the times in which a confirmed fault cut ``site`` off, unless ``service`` ran in another that it reached.
+def _dead_times(history: History, path: Path) -> IntervalSet:
+    confirmed = (record for record in fault_records(history) if record.confirmed_ns is not None)
+    return IntervalSet(record.span for record in confirmed if path in record.impact.dead_paths)
 
-    No cluster can serve both sides of a cut.
+
+def cut_off_times(history: History, service: str, site: str) -> IntervalSet:
+    """Return the times in which ``site`` was lost or isolated, or its link to the site of ``service`` was cut.
+
+    No cluster can serve both sides of a cut. But it must not stay in a site that is itself isolated.
     """
-    topology, times = history.topology, IntervalSet()
-    records = [record for record in fault_records(history) if record.confirmed_ns is not None]
-    for other in topology.sites:
-        times |= [record.span for record in records if (site, other) in record.impact.dead_paths]
+    topology, times = history.topology, _dead_times(history, (site, OUTSIDE))
     for node in topology.service_nodes if topology.services[service].active == "one" else ():
-        if (place := topology.nodes[node].site) != site:
-            cuts = [record.span for record in records if (site, place) in record.impact.dead_paths]
-            times -= times_of(ownership_intervals(history, service, node)) - cuts
+        other = topology.nodes[node].site or OUTSIDE
+        is_cut = _dead_times(history, (site, other)) - _dead_times(history, (other, OUTSIDE))
+        times |= is_cut & times_of(ownership_intervals(history, service, node))
     return times
 
 
