@@ -47,9 +47,11 @@ Feature: A Pacemaker cluster across two sites
       fencing: {method: ipmi, sbd: null}
       """
     And the invariant "failover budget" is expected to be violated
+    And the invariant "lost member is fenced" is expected to be violated
     When site A is <gone>
-    Then "ledger" stops answering within 10 seconds
-    And "ledger" does not answer for 65 seconds
+    Then the invariant "failover budget" is violated within 80 seconds
+    And the invariant "lost member is fenced" is violated within 90 seconds
+    When site A is restored
 
     Examples:
       | gone     |
@@ -64,8 +66,8 @@ Feature: A Pacemaker cluster across two sites
       """
     And the invariant "failover budget" is expected to be violated
     When site A is lost
-    Then "ledger" stops answering within 10 seconds
-    And "ledger" does not answer for 65 seconds
+    Then the invariant "failover budget" is violated within 80 seconds
+    When site A is restored
 
   @known_bad
   Scenario: An address cannot leave the subnet of its site
@@ -75,5 +77,5 @@ Feature: A Pacemaker cluster across two sites
       """
     And the invariant "failover budget" is expected to be violated
     When site A is lost
-    Then "ledger" stops answering within 10 seconds
-    And "ledger" does not answer for 65 seconds
+    Then the invariant "failover budget" is violated within 80 seconds
+    When site A is restored
