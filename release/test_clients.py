@@ -116,7 +116,8 @@ def test_tune_runs_the_workload():
 def test_a_brownout_that_interrupts_no_probe_fails_the_throughput():
     shutil.copytree(SHOPDB, ".", dirs_exist_ok=True)
     judgement, _ = run("shopdb", "db", {"workloads": {"pgbench": {"rate": 100}}}, BROWNOUT)
-    assert "steps" in failed(judgement) and "throughput" in judgement.reason
+    (steps,) = (result for result in judgement.results if result.check == "steps")
+    assert steps.verdict is Verdict.FAIL and "throughput" in steps.reason
 
 
 def test_a_failover_under_load_counts_from_the_power_cut():

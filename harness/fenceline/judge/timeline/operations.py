@@ -28,8 +28,9 @@ class Operation:
 def operations(history: History, service: str, node: str, action: str) -> list[Operation]:
     """Return each ``action`` ("start" or "stop") of a resource of ``service`` on ``node``, in order.
 
-    An operation lasts from the stack's log line until its effect is seen, the next operation begins, or the node is
-    given up. If the stack logs none, it lasts from the effect of the previous operation until its own.
+    An operation lasts from the stack's log line until its effect is seen or else its result is logged, the next
+    operation begins, or the node is given up. If the stack logs none, it lasts from the effect of the previous
+    operation until its own.
     """
     topology, names = history.topology, resource_names(history.topology, [service])
     held = [held for held in resource_intervals(history, service) if held.node == node]
@@ -55,7 +56,13 @@ def operations(history: History, service: str, node: str, action: str) -> list[O
     for begin in begins:
         start_ns, next_ns = Edge.of(begin).earliest_ns, first_ns(successors[successors.index(begin) + 1 :])
         effects_ns = (ns for ns, key in edges[action] if begin.resource in resource_names(topology, [service], key))
-        result.append(Operation(begin.resource, Span(start_ns, min([next_ns, *filter(start_ns.__le__, effects_ns)]))))
+        # In a user's own cluster, the topology may not say which resource has that name.
+        ends_ns = [ns for ns in effects_ns if ns >= start_ns] or [
+            end.t_ns
+            for _, end in logged_operations(history)
+            if end and (end.on, end.resource, end.action) == (node, begin.resource, action) and end.t_ns >= start_ns
+        ]
+        result.append(Operation(begin.resource, Span(start_ns, min([next_ns, *ends_ns]))))
     return result
 
 
