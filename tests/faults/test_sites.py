@@ -9,7 +9,7 @@ from fenceline.faults import make_fault, sites
 from fenceline.faults.compatibility import incompatibility
 from fenceline.impacts.survivability import exemption_reason
 from fenceline.model.load import load_topology
-from tests.model.test_sites import stretched
+from tests.model.site_helpers import stretched
 
 LINK = {"site": "A", "other": "B"}
 

@@ -3,19 +3,10 @@
 import pytest
 import yaml
 
-from fenceline.core.places import shipped
 from fenceline.model.addressing import address, client_address
-from fenceline.model.load import TopologyError, dump_topology, merged, parse_topology
+from fenceline.model.load import TopologyError, dump_topology, parse_topology
 from fenceline.model.sites import OUTSIDE, cards_in, fence_devices_in, link_between
-
-
-def stretched(**changes):
-    raw = yaml.safe_load((shipped("topologies") / "ledger-stretched.yaml").read_text())
-    return parse_topology(merged(raw, changes), "a test")
-
-
-def subnets(**by_site):
-    return {"networks": {"service": {"site_subnets": by_site}}}
+from tests.model.site_helpers import stretched, subnets
 
 
 def test_a_pair_has_its_own_link_in_both_directions_and_otherwise_the_common_one():

@@ -78,6 +78,7 @@ _FAULT_TOPICS = {
     "machine": "Machine faults",
     "process": "Process and resource agent faults",
     "network": "Network faults",
+    "sites": "Site faults",
     "storage": "Storage faults",
     "fencing": "Fence device faults",
     "admin": "Administration",

@@ -4,13 +4,10 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 from ipaddress import IPv4Address
-from typing import TYPE_CHECKING, Annotated
-
-from pydantic import BeforeValidator, Field
+from typing import TYPE_CHECKING
 
 from fenceline.model.addressing import bmc_address, pdu_address
-from fenceline.model.strict import Name, Strict
-from fenceline.model.units import Bandwidth, Duration
+from fenceline.model.site_link import SiteLink
 
 if TYPE_CHECKING:
     from fenceline.model.topology_fields import TopologyFields
@@ -19,23 +16,6 @@ if TYPE_CHECKING:
 OUTSIDE = ""
 #: One direction between two places: (sender, receiver). Each is a site or ``OUTSIDE``.
 Path = tuple[str, str]
-
-_Percent = Annotated[
-    float,
-    BeforeValidator(
-        lambda value: value.removesuffix("%").strip() if isinstance(value, str) else value,
-        json_schema_input_type=str | float,
-    ),
-]
-
-
-class SiteLink(Strict):
-    """The link between two sites, which carries all networks. Each figure holds for each direction."""
-
-    between: tuple[Name, Name] | None = Field(None, description="two sites; absent: each pair without its own entry")
-    latency: Duration = Field(0.0, le=1, description="one way")
-    bandwidth: Bandwidth | None = Field(None, description="for example 100Mbit; absent: no limit of its own")
-    loss: _Percent = Field(0.0, ge=0, le=50, description="the percentage of the packets that it loses")
 
 
 def link_between(topology: TopologyFields, first: str, second: str) -> SiteLink:

@@ -22,7 +22,7 @@ from fenceline.model.installation.installer import Installer, Playbook, Supplied
 from fenceline.model.installation.provision import Provision
 from fenceline.model.installation.variation_fields import Variation
 from fenceline.model.service import Filesystem, Service
-from fenceline.model.sites import SiteLink
+from fenceline.model.site_link import SiteLink
 from fenceline.model.stack import STACKS, StackModel, default_stack
 from fenceline.model.storage import Disk, StorageKind, storage_kinds, storage_kinds_in, storage_model
 from fenceline.model.strict import Name, NodeName, SingleLine, Strict

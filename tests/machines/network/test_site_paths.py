@@ -15,7 +15,7 @@ from fenceline.machines.virtual.network.sockets import UdpSocket, VirtualPoller
 from fenceline.model.addressing import client_address, harness_address
 from fenceline.model.sites import paths_between, paths_of
 from tests.fabrics import real_fabric, skip_unless
-from tests.model.test_sites import stretched, subnets
+from tests.model.site_helpers import stretched, subnets
 
 PORT, CUT = 7000, PathShaping(loss=100)
 PLACES = ("A", "B", "C", "")
