@@ -264,6 +264,8 @@ def test_the_synchronous_standby_is_the_last_replica():
     stack = make_stack(PATRONI, dict.fromkeys(PATRONI.nodes, session), "secret", lambda node: True)
     roles = assign_roles(PATRONI, "pgsql", "db-01", stack.synchronous_replicas("db-01"))
     assert (roles["the replica"], roles["the second replica"]) == ("db-03", "db-02")
+    assert roles["the synchronous standby"] == "db-02"
+    assert "the synchronous standby" not in assign_roles(PATRONI, "pgsql", "db-01")
 
 
 @pytest.mark.parametrize(("late_s", "expected_s"), [("1", 0), (-1, 0), (float("nan"), 0), (1e300, 0), (0.5, 0.5)])

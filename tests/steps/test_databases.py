@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 from fenceline.core.errors import Undecided
-from fenceline.scenario.windows import Change
+from fenceline.scenario.windows import Change, Check
 from fenceline.steps import databases, ipv6
 from tests.judge.register_logs import RegisterLog, operation
 from tests.steps.colours import SOON, B, acted, green, reads_again, red
@@ -77,6 +77,19 @@ def test_a_promoted_replica_follows_no_more(context, operate):
     context.clock.sleep(1)
     operate("rs-02", "write", 2)
     red(databases.follows, context, B, "5", match="a new write of the primary, read on rs-02")
+
+
+def test_synchronous_standbys(context, monkeypatch):
+    monkeypatch.setattr(context, "node", {B: "rs-02"}.get)
+    green(databases.synchronous_count, context, "0")
+    red(databases.synchronous_count, context, "1", SOON, match="it has none")
+    red(databases.is_synchronous, context, B, SOON, match="the primary has none")
+    monkeypatch.setattr(context.cluster.stack, "synchronous_replicas", lambda primary: frozenset({"rs-02"}))
+    context.windows.note_check(Check(recovered=""))
+    acted(context)
+    green(databases.synchronous_count, context, "1", "60")
+    green(databases.is_synchronous, context, B, "60")
+    red(databases.synchronous_count, context, "0", match="it has rs-02")
 
 
 def test_rpo_at_most(judged):

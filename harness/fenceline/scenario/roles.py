@@ -16,6 +16,7 @@ _ORDINALS = ("first", "second", "third", "fourth")
 ROLE = (
     rf"{THE_DC}|the (?:{'|'.join(_ORDINALS)}) (?:node|standby|replica|follower|real server)|the storage host(?: \d+)?"
     r"|the (?:active node|node that holds the VIP|standby|primary|replica|leader|follower|client|quorum device)"
+    r"|the synchronous standby"
     r'|the node that serves (?:"[^"]+" )?now'
 )
 
@@ -34,6 +35,8 @@ def assign_roles(topology: Topology, service: str, active: str, synchronous: Col
         node_by_role |= zip(("the standby", "the second standby"), others, strict=False)
         if topology.is_replicated(service):
             others.sort(key=lambda node: node in synchronous)
+            if others and others[-1] in synchronous:
+                node_by_role["the synchronous standby"] = others[-1]
             node_by_role |= zip(("the primary", "the replica", "the second replica"), (active, *others), strict=False)
         if topology.stack.leader_command:
             node_by_role |= zip(("the leader", "the follower", "the second follower"), (active, *others), strict=False)

@@ -36,7 +36,8 @@ class StaticContext:
         if text == THE_DC:
             return first
         is_clone = self.topology.services[self.service].active == "all"
-        node_by_role = assign_roles(self.topology, self.service, "" if is_clone else self.active)
+        may_be_synchronous = self.topology.cluster_nodes
+        node_by_role = assign_roles(self.topology, self.service, "" if is_clone else self.active, may_be_synchronous)
         return resolve_node(
             text,
             node_by_role,

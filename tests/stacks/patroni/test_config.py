@@ -5,7 +5,7 @@ import subprocess
 import pytest
 import yaml
 
-from fenceline.model.load import load_topology
+from fenceline.model.load import TopologyError, load_topology, load_with_overrides
 from fenceline.stacks.patroni.config import api_command, patroni_yml
 
 #: Like curl 7.61, it lacks --fail-with-body. It prints the reply, and then the format of -w.
@@ -28,3 +28,31 @@ def test_a_request_needs_no_recent_curl(tmp_path, body, code, status, expected):
 
 def test_the_watchdog_is_the_usual_device():
     assert yaml.safe_load(patroni_yml(load_topology("pgsql-patroni"), "db-01"))["watchdog"]["device"] == "/dev/watchdog"
+
+
+def patroni_with(**stack):
+    return load_with_overrides("pgsql-patroni", (), {"stack": stack}, "the test")
+
+
+def test_a_tag_that_is_false_is_no_text():
+    topology = patroni_with(tags={"db-02": {"nofailover": False, "nosync": "yes", "replicatefrom": "db-03"}})
+    tags = {"nofailover": False, "nosync": True, "replicatefrom": "db-03"}
+    assert yaml.safe_load(patroni_yml(topology, "db-02"))["tags"] == tags
+    assert "tags" not in yaml.safe_load(patroni_yml(topology, "db-01"))
+
+
+def test_quorum_commit_is_a_synchronous_mode():
+    dynamic = yaml.safe_load(patroni_yml(patroni_with(quorum_commit=True, synchronous_node_count=2), "db-01"))
+    assert dynamic["bootstrap"]["dcs"].items() >= {"synchronous_mode": "quorum", "synchronous_node_count": 2}.items()
+
+
+@pytest.mark.parametrize(
+    ("stack", "words"),
+    [
+        ({"tags": {"db-09": {"nosync": True}}}, "db-09: is no member; there are db-01"),
+        ({"synchronous_mode": "off", "synchronous_node_count": 2}, "need on or strict"),
+    ],
+)
+def test_settings_without_effect_are_refused(stack, words):
+    with pytest.raises(TopologyError, match=words):
+        patroni_with(**stack)

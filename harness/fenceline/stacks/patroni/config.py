@@ -13,6 +13,7 @@ from fenceline.stacks.patroni.settings import API, API_PORT, CURL, PatroniSettin
 from fenceline.stacks.replicating import member_address
 
 ETCD_PEER_PORT = 2380
+_TAG_VALUES = {"true": True, "yes": True, "on": True, "false": False, "no": False, "off": False}
 WATCHDOG = "/dev/watchdog"
 #: Bash code that asks the local Patroni whether it is the primary, without starting another process.
 IS_PRIMARY = f"""\
@@ -82,6 +83,9 @@ def patroni_yml(topology: Topology, node: str) -> str:
         },
         "watchdog": {"mode": stack.watchdog, "device": WATCHDOG, "safety_margin": round(stack.safety_margin)},
     }
+    if node in stack.tags:
+        # Patroni takes any text for true, also "false".
+        document["tags"] = {name: _TAG_VALUES.get(value.lower(), value) for name, value in stack.tags[node].items()}
     return yaml.safe_dump(document, sort_keys=False)
 
 
@@ -100,7 +104,8 @@ def _dynamic_configuration(stack: PatroniSettings) -> dict[str, Any]:
         # Patroni counts in whole seconds.
         **{key: round(getattr(stack, key)) for key in ("ttl", "loop_wait", "retry_timeout")},
         "maximum_lag_on_failover": stack.maximum_lag_on_failover,
-        "synchronous_mode": stack.synchronous_mode != "off",
+        "synchronous_mode": "quorum" if stack.quorum_commit else stack.synchronous_mode != "off",
+        **({"synchronous_node_count": stack.synchronous_node_count} if stack.synchronous_node_count > 1 else {}),
         "synchronous_mode_strict": stack.synchronous_mode == "strict",
         "failsafe_mode": stack.failsafe_mode,
         "postgresql": {

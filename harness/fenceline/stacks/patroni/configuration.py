@@ -54,11 +54,12 @@ class PatroniConfiguration(Configuration):
             if getattr(stack, name) % 1:
                 raise ValueError(f"{path}: Patroni counts whole seconds")
             return {name: f"{getattr(stack, name):.0f}"}
-        if name in ("failsafe_mode", "maximum_lag_on_failover"):
+        if name in ("failsafe_mode", "maximum_lag_on_failover", "synchronous_node_count"):
             return {name: json.dumps(getattr(stack, name))}
         if name == "synchronous_mode":
             mode = stack.synchronous_mode
-            return {name: json.dumps(mode != "off"), "synchronous_mode_strict": json.dumps(mode == "strict")}
+            value = "quorum" if stack.quorum_commit else json.dumps(mode != "off")
+            return {name: value, "synchronous_mode_strict": json.dumps(mode == "strict")}
         if name == "watchdog":
             return {_WATCHDOG: stack.watchdog}
         if (parameter := name.removeprefix("parameters.")) in stack.parameters:

@@ -13,6 +13,7 @@ from fenceline.model.log_format import LogFormat
 from fenceline.model.mistakes import Mistake
 from fenceline.model.replicating_stack import ReplicatingStackModel
 from fenceline.model.stack import OwnFiles, Quorum
+from fenceline.model.strict import NodeName
 from fenceline.model.topology_view import TopologyView
 from fenceline.model.units import Duration
 
@@ -60,6 +61,19 @@ class PatroniSettings(ReplicatingStackModel):
     )
     synchronous_mode: Literal["off", "on", "strict"] = Field(
         "off", description="on: commits wait for one replica if there is one; strict: they always do"
+    )
+    synchronous_node_count: int = Field(
+        1, ge=1, le=99, exclude_if=lambda count: count == 1, description="the replicas that a commit waits for"
+    )
+    quorum_commit: bool = Field(
+        False,
+        exclude_if=lambda is_on: not is_on,
+        description="any replicas may confirm a commit (synchronous_mode: quorum); needs Patroni 4",
+    )
+    tags: dict[NodeName, Options] = Field(
+        default_factory=dict,
+        exclude_if=lambda tags: not tags,
+        description="the tags of each member, such as nofailover, nosync, failover_priority or replicatefrom",
     )
     failsafe_mode: bool = Field(False, description="the primary stays without etcd while it reaches all other members")
     maximum_lag_on_failover: int = Field(2**20, ge=0, description="bytes by which a replica may lag and be promoted")
@@ -132,6 +146,10 @@ class PatroniSettings(ReplicatingStackModel):
         ):  # patroni/watchdog/base.py, timing_slack
             text = "stack.safety_margin: leaves less than loop_wait of the ttl, so Patroni does not use its watchdog"
             problems.append(Mistake("no-watchdog", text))
+        if self.synchronous_mode == "off" and (self.quorum_commit or self.synchronous_node_count > 1):
+            problems.append("stack.synchronous_mode: quorum_commit and synchronous_node_count need on or strict")
+        for node in (node for node in self.tags if node not in topology.cluster_nodes):
+            problems.append(f"stack.tags.{node}: is no member; there are {', '.join(topology.cluster_nodes)}")
         if self.safety_margin >= self.ttl:
             problems.append(f"stack.safety_margin: {self.safety_margin:g} s leaves nothing of the ttl, {self.ttl:g} s")
         return problems
