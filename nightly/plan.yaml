@@ -33,7 +33,9 @@ topologies:
 - web-nfs-heartbeat
 - web-remote
 - web-upgrade
-- ledger-nfs  # new ones go last, because the release check's seeds follow from the position
+- ledger-nfs
+- ledger-stretched
+- pgsql-patroni-sites  # new ones go last, because the release check's seeds follow from the position
 profiles: {everything: 2, network: 1, power: 1, admin: 1}
 driver: virtual
 time: 8h

@@ -8,7 +8,7 @@ from fenceline.chaos.profile import ProfileError, families, known_profiles, load
 from fenceline.faults import FAULTS
 from tests.plugin_helpers import CHECKOUT
 
-SHIPPED = ["admin", "everything", "fencing", "load", "network", "power", "storage", "time"]
+SHIPPED = ["admin", "everything", "fencing", "load", "network", "power", "sites", "storage", "time"]
 
 
 def test_every_shipped_profile_selects_faults():

@@ -61,7 +61,7 @@ def failing(log: Log, begin: float) -> Log:
 def test_the_good_run_passes():
     judgement = judged(green())
     assert judgement.verdict is PASS, judgement.reason
-    assert judgement.reason == "all applicable invariants hold (20 of 38 checks do not apply)"
+    assert judgement.reason == "all applicable invariants hold (21 of 39 checks do not apply)"
     assert set(verdicts(judgement)) == {"evidence", *INVARIANTS, "steps"}
     assert set(verdicts(judgement).values()) == {PASS, Verdict.NOT_APPLICABLE}
 

@@ -88,6 +88,10 @@ INCONSISTENT = {
         PROVISIONED | {"guest": {"image": "/a.qcow2"}, "nodes": {"a_1": {}, "a2": {}}},
         "nodes.a_1: cloud-init cannot set a host name with an underscore",
     ),
+    "image with a name server": (
+        PROVISIONED | {"guest": {"image": "/a.qcow2"}, "names": "dns"},
+        "names: dns is not supported with guest.image",
+    ),
     "image with a bond": (
         PROVISIONED | {"guest": {"image": "/a.qcow2"}, "networks__service__bond": {}},
         "networks.service.bond: is not supported with guest.image",

@@ -122,7 +122,7 @@ def _filled(pattern: str, words: dict[str, str]) -> str:
         pattern = re.sub(escaped.replace(re.escape(placeholder), r"<\w+>"), lambda _, value=value: value, pattern)
     pattern = re.sub(r'\(\?P<\w+>\[\^"\]\+\)', "x", pattern)  # anything in quotes
     pattern = re.sub(r"\(\?P<\w+>\\d\+(\(\?:\\\.\\d\+\)\?)?\)", "10", pattern)  # a number
-    pattern = re.sub(r"\(\?P<\w+>(\[a-z\]\[A-Za-z0-9-\]\*|\[a-z-\]\+)\)", "one-word", pattern)  # a name
+    pattern = re.sub(r"\(\?P<\w+>(\[[\w-]+\]\[A-Za-z0-9-\]\*|\[a-z-\]\+)\)", "one-word", pattern)  # a name
     pattern = re.sub(r"\(\?P<\w+>([a-z -]+)(\|[a-z0-9 -]+)+\)", r"\1", pattern)  # a choice
     pattern = re.sub(r"\(\?P<nth>.*?th\)\)", "99th", pattern)
     pattern = re.sub(r"\(\?P<\w+>(\.|\[\^:\])\+\)", "so be it", pattern)  # anything

@@ -182,6 +182,12 @@ class World:
         for node in nodes or (A, B):
             del self.records[node][:8]
 
+    def choose_standby(self) -> None:
+        self.cluster.stack.synchronous_replicas = lambda primary: frozenset({B})
+
+    def fail_monitor(self) -> None:
+        self.cluster.stack.changes["failures"] = ("web_monitor_5000 on rs-01: not running",)
+
     def synchronize(self) -> None:
         for node in (A, B):
             self.log.add(events.DrbdConnection(node=node, resource="r0", connection="Connected"))
@@ -310,6 +316,8 @@ CASES = [
     Case(commands.output_contains, ("x", NODE_B, "contains", "new", DEADLINE), prints("new")),
     Case(commands.fail_count, (logs.SAN, NODE_B, "exactly", "1", DEADLINE), prints("new")),
     Case(commands.log_contains, ("lost", NODE_B, DEADLINE), lambda world: world.line("token lost")),
+    Case(databases.synchronous_count, ("1", DEADLINE), World.choose_standby),
+    Case(databases.is_synchronous, (NODE_B, DEADLINE), World.choose_standby),
     Case(drbd.in_sync, ("r0", DEADLINE), World.synchronize),
     Case(drbd.becomes_primary, (NODE_B, "r0", DEADLINE), PROMOTION),
     Case(drbd.is_outdated, ("r0", NODE_B, DEADLINE), emits(events.DrbdDisk, resource="r0", disk="Outdated")),
@@ -329,6 +337,7 @@ CASES = [
     Case(everyday.no_failover, (), World.excursion),
     Case(everyday.stays_on, ("web", NODE_A), World.excursion),
     Case(everyday.keeps_quorum, (), World.lose_quorum),
+    Case(everyday.no_failed_actions, (), World.fail_monitor),
     Case(everyday.is_healthy, (), World.go_down),
     Case(assertions.nobody_fenced, (), World.fence),
     Case(assertions.nobody_fenced_for, ("2",), World.fence),

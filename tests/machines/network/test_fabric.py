@@ -399,6 +399,7 @@ def test_cards_have_the_addresses_of_the_plan(fabric, topology):
 def test_packet_sockets_are_made_in_one_place():
     assert [name for name, path in MODULES.items() if "AF_PACKET" in path.read_text()] == [
         "fenceline.attach.programs.vrrp_adverts",  # runs on an attached node
+        "fenceline.machines.network.delay_line",  # a process of its own, which only sends
         "fenceline.machines.network.sockets",
     ]
 

@@ -13,7 +13,7 @@ from fenceline.model.verdict import CheckResult, Harm
 @invariant(
     "clients in each site",
     harm=Harm.DOWNTIME,
-    order=247,
+    order=248,
     violated_when=(
         "For the client in a site, an incident exceeded the failover budget and also ended more than 3 s after the "
         "clients outside were served again. The time in which that site is lost or isolated does not count, nor the "
