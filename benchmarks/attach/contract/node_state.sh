@@ -9,6 +9,8 @@ section addresses; ip -oneline -4 address
 section routes; ip route
 section ports; ss -Hltn | awk '{ print $4 }'
 section mounts; findmnt --raw --noheadings --output TARGET,FSTYPE
+section frozen
+for folder in $(findmnt -rno TARGET -t ext4 | grep ^/srv/); do { fsfreeze -f "$folder" && fsfreeze -u "$folder"; } || echo "$folder"; done
 section sysctls; grep . /proc/sys/fs/file-max /proc/sys/kernel/{sched_rt_runtime_us,sysrq,panic}
 section processes; ps -N --ppid 2,$$ --pid 2,$$ -o state=,unit:60=,comm=
 section units; systemctl list-units --type=service,timer --plain --no-legend

@@ -39,7 +39,7 @@ CLUSTERS: Mapping[str, tuple[str, Mapping[str, object]]] = {
     "vrrp": (VRRP, {"stack": {"advert_interval": "1s"}}),
 }
 #: These may be over, or be repaired by the cluster, before the state is read. All others must show in the state.
-FLEETING = ("cpu-overload", "daemon-kill", "link-flap", "service-kill", "vip-removed")
+FLEETING = ("cpu-overload", "daemon-kill", "link-flap", "process-kill", "service-kill", "vip-removed")
 
 ROUNDS = (
     Round(
@@ -98,6 +98,12 @@ ROUNDS = (
     Round("three", "software-stop nodes={third}", "service-kill node={active} service={service}"),
     Round("three", "component-stop node={third}", "vip-removed node={active} service={service}"),
     Round("three", "start-interrupted node={third} after=5", "service-hang node={active} service={service}"),
+    Round(
+        "three",
+        "process-kill node={standby} named=iscsid",
+        "process-hang node={third} named=iscsid",
+        "filesystem-freeze node={active} service={service}",
+    ),
     Round("three", "near-quorum rounds=1"),
     Round("three", "power-off node={active}", costs_power=True),
     Round("three", "power-off-several nodes={standby},{third}", costs_power=True),

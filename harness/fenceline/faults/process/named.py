@@ -5,7 +5,6 @@ Fenceline does not know what such a process is for. So it may interrupt any serv
 
 from __future__ import annotations
 
-import contextlib
 import re
 import shlex
 import zlib
@@ -70,9 +69,10 @@ class _NamedFault(GuestFault):
         if result.status == _NOT_RUNNING:
             raise FaultError(f"no {self.kind} {self.named!r} runs on {self.node}")
 
-    def _states(self, cluster: ClusterHandle) -> str:
-        """Return the state letter of each of the signalled processes that still exists. A zombie does not."""
-        command = f"for p in $(cat {self._file}); do sed 's/.*) \\(.\\).*/\\1/' /proc/$p/stat; done 2>/dev/null; true"
+    def _states(self, cluster: ClusterHandle, list_pids: str = "") -> str:
+        """Return the state letter of each listed process, by default of the signalled ones. Zombies have none."""
+        pids = list_pids or f"cat {self._file}"
+        command = f"for p in $({pids}); do sed 's/.*) \\(.\\).*/\\1/' /proc/$p/stat; done 2>/dev/null; true"
         return "".join(self._run(cluster, command).split()).replace("Z", "")
 
 
@@ -150,11 +150,9 @@ class ProcessHang(_NamedFault):
         return {"processes": "stopped"}
 
     def _undo_command(self, cluster: ClusterHandle) -> str:
-        return f"[ ! -e {self._file} ] || kill -CONT $(cat {self._file}) 2>/dev/null; true"
+        return f"[ ! -e {self._file} ] || kill -CONT $(cat {self._file}) 2>/dev/null; rm -f {self._file}"
 
     def _confirm_undone(self, cluster: ClusterHandle) -> dict[str, Any]:
-        if "T" in (states := self._states(cluster)):
+        if "T" in (states := self._states(cluster, self._list_pids)):
             raise FaultError(f"{self.named} on {self.node} is still stopped")
-        with contextlib.suppress(FencelineError):
-            self._run(cluster, f"rm -f {self._file}")
         return {"states": states}
