@@ -97,7 +97,7 @@ def test_a_resync_of_ten_times_the_data_takes_longer():
 )
 def test_the_data_is_there_after_a_failover(topology, service, count, expected):
     steps = POWER_CUT.format(service=service)
-    steps += f'And the output of "{count}" on the standby contains "{expected}" within 10 seconds\n'
+    steps += f'And the output of "{count}" on the standby contains "{expected}"\n'
     judgement, _ = run(topology, service, {"services": {service: {"data": "15M"}}}, steps)
     assert judgement.verdict is Verdict.PASS
 

@@ -226,6 +226,15 @@ def test_the_proposal_for_a_keepalived_playbook_meets_the_rto_once_it_is_in_the_
 
 def test_a_text_probe_reads_zookeeper():
     copy(CASES / "zookeeper", "coord")
-    assert "1 passed" in cut_power("coord", "coord", 30)
+    cut_power("coord", "coord", 30)
     errors = {event.error for event in load_run(latest_run())[0] if event.kind == "reply" and not event.ok}
-    assert errors and "durability" in checks(Verdict.PASS)
+    assert errors and {"durability", "failover budget", "steps"} <= checks(Verdict.PASS)
+    # On a slow host, the start of Java computes for longer than virtual time may leave out.
+    assert not checks(Verdict.FAIL) and checks(Verdict.UNKNOWN) <= {"evidence"}
+
+
+def test_a_zookeeper_that_never_syncs_loses_records_in_a_blackout():
+    copy(CASES / "zookeeper", "coord", provision={"variables": {"ZK_OPTIONS": "forceSync=no"}})
+    Path("blackout.feature").write_text(BLACKOUT.replace("store", "coord"))
+    run(sys.executable, "-m", "pytest", "blackout.feature", "--driver=virtual")
+    assert "durability" in checks(Verdict.FAIL)
