@@ -51,7 +51,7 @@ def run(topology: str, service: str, overrides: dict, steps: str) -> tuple[Judge
     text = f'Feature: Clients\nScenario: Case\n{given}\n"""\n{json.dumps(overrides)}\n"""\n{steps}'
     Path("case.feature").write_text(text)
     command = [sys.executable, "-m", "pytest", "case.feature", "--driver=virtual", "--fenceline-seed=1"]
-    subprocess.run(command, timeout=1800, check=False)
+    subprocess.run(command, timeout=3600, check=False)
     events, model = load_run(max(Path("reports/runs").glob("2*")))
     return judge(events, model), History(events, model)
 

@@ -431,3 +431,9 @@ def test_virtual_machine_has_its_own_order_for_live_migration():
         (element.get("first"), element.get("then")) for element in cib(load_topology("kvm-machines")).iter("rsc_order")
     }
     assert {("images-clone", "guest-1-daemon"), ("images-clone", "guest-2-daemon")} <= orders
+
+
+@pytest.mark.parametrize(("name", "kind"), [("pgsql-paf", "Mandatory"), ("mariadb-galera", "Optional")])
+def test_only_a_single_primary_must_be_demoted_before_its_vip_stops(name, kind):
+    order = cib(load_topology(name)).find(".//rsc_order[@first-action='demote']")
+    assert order.get("kind") == kind

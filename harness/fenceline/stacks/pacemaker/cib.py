@@ -217,6 +217,9 @@ def _follow_promotion(constraints: ET.Element, topology: Topology, service: str,
         # after the demotion (PAF, "Quick Start").
         order["symmetrical"] = "false"
         stop_order = order | {"first-action": "demote", "then-action": "stop"}
+        if application.extra.meta.get("promoted-max", "1") != "1":
+            # The VIP may outlast the last of several demotions. A mandatory order would then block its stop for ever.
+            stop_order["kind"] = "Optional"
         ET.SubElement(constraints, "rsc_order", {"id": f"{service}-stops-after-{label}", **stop_order})
     ET.SubElement(constraints, "rsc_order", {"id": f"{service}-after-{label}", **order})
 
