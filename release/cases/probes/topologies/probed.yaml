@@ -16,6 +16,7 @@ services:
         process: nginx
         port: 8080
         probe: {command: "curl -fsS http://$ADDRESS:$PORT/"}
+        probe_interval: 500ms  # each probe of PostgreSQL starts a process, which is slow without KVM
         other_ports:
           8081: {http: /}
           8082: {tcp: ""}
