@@ -334,12 +334,8 @@ class ClientObserver(TimedObserver):
     def _interval_for(self, target: Target) -> float:
         """Return the seconds until the next probe, depending on whether the service seems slow, down or fine."""
         if target.other:
-            own_s = (
-                PROBERS[target.other.probe[0]].interval
-                if target.other.probe
-                else self._usual_interval_s[target.service]
-            )
-            return max(INTERVAL_ROUTED_S, self._idle_interval_s, own_s)
+            own_s = PROBERS[target.other.probe[0]].interval if target.other.probe else 0.0
+            return max(INTERVAL_ROUTED_S, self._idle_interval_s, own_s, self._usual_interval_s[target.service])
         oldest = next(iter(self._open_probes[target]), None)
         waited_s = (self._log.clock.now_ns() - oldest.sent_ns) / 1e9 if oldest else 0.0
         if oldest and oldest.connected and waited_s > SLOW_AFTER_S:

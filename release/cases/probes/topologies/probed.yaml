@@ -16,7 +16,7 @@ services:
         process: nginx
         port: 8080
         probe: {command: "curl -fsS http://$ADDRESS:$PORT/"}
-        probe_interval: 500ms  # each probe of PostgreSQL starts a process, which is slow without KVM
+        probe_interval: 1s  # each probe of PostgreSQL starts a process, which is slow in a guest
         other_ports:
           8081: {http: /}
           8082: {tcp: ""}
