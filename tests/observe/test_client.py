@@ -14,6 +14,7 @@ import pytest
 
 from fenceline.core.errors import Timeout
 from fenceline.model.login import DEFAULT_LOGIN
+from fenceline.model.probes import Endpoint
 from fenceline.observe import client as client_module
 from fenceline.observe import targets
 from fenceline.observe.client import ClientObserver, RoutedClientObserver
@@ -499,3 +500,10 @@ def test_a_client_with_several_addresses_fails_only_while_none_answers(server, l
         assert all(event.ok for event in replies(log))
         server.close()
         log.wait_for(lambda event: event.kind == "reply" and not event.ok, WAIT_TIMEOUT_S, "a failure")
+
+
+@pytest.mark.parametrize(("probe_interval_s", "expected_s"), [(None, 0.25), (1.0, 1.0)])
+def test_another_port_is_probed_no_more_often_than_the_first(simulation, probe_interval_s, expected_s):
+    observer = silent(simulation, client_module.ClientObserver, probe_interval_s=probe_interval_s)
+    target = client_module.Target("web", None, "127.0.0.1", 81, Endpoint("127.0.0.1", 81, ("http", "/")))
+    assert observer._interval_for(target) == expected_s
