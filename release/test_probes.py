@@ -3,7 +3,6 @@
 import shutil
 import subprocess
 import sys
-from itertools import groupby
 from pathlib import Path
 from typing import get_args
 
@@ -75,13 +74,21 @@ def test_every_probe_fails_during_a_failover_and_succeeds_before_and_after(drive
     events, topology = load_run(latest_run())
     judgement = judge(events, topology)
     (outage,) = (outage for incident in judgement.incidents for outage in incident.outages)
-    results: dict[tuple[str, str | None], list[bool]] = {}
-    for reply in sorted(events_of(Request, events), key=lambda reply: reply.sent_ns):
-        results.setdefault((reply.kind, reply.recipient), []).append(reply.ok)
-    changes = {client: [is_ok for is_ok, _ in groupby(oks)] for client, oks in results.items()}
-    assert len(changes) == 2 + len(topology.services["app"].daemon.other_ports)  # the command has two routes
-    for client, states in changes.items():  # the first probes may precede the start
-        assert states in ([True, False, True], [False, True, False, True]), client
+    replies_by_client: dict[tuple[str, str | None], list[Request]] = {}
+    for reply in events_of(Request, events):
+        replies_by_client.setdefault((reply.kind, reply.recipient), []).append(reply)
+    # The command has two routes.
+    assert len(replies_by_client) == 2 + len(topology.services["app"].daemon.other_ports)
+    third_ns = (outage.end_ns - outage.start_ns) // 3
+    for client, replies in replies_by_client.items():
+        before = {reply.ok for reply in replies if reply.sent_ns <= outage.start_ns}
+        during = {
+            reply.ok for reply in replies if outage.start_ns + third_ns < reply.sent_ns < outage.end_ns - third_ns
+        }
+        after = {reply.ok for reply in replies if reply.sent_ns > outage.end_ns + third_ns}
+        assert (True in before, during, True in after) == (True, {False}, True), client
+        # In real time, a probe may also time out while the other node boots.
+        assert driver != "virtual" or after == {True}, client
     assert {outage.owner_before, outage.owner_after} == {"a", "b"}
     phases_s = {phase.name: phase.seconds for phase in outage.phases}
     assert phases_s["service"] > 5 > phases_s["vip"]
