@@ -110,7 +110,7 @@ def test_tune_runs_the_workload():
     options = ["--rto=12s", "--pause=1s", "--loss=0", "--cpu=0", "--disk-delay=0", "--seeds=1", "--output=tune"]
     subprocess.run([FENCELINE, "tune", "pair.yaml", *options], timeout=1800, check=True)
     verdicts = [json.loads(path.read_text()) for path in Path("tune").glob("*/episodes/*/*/verdict.json")]
-    assert verdicts and all(verdict["workloads"] for verdict in verdicts)
+    assert verdicts and all(verdict["figures"]["workloads"] for verdict in verdicts)
 
 
 def test_a_brownout_that_interrupts_no_probe_fails_the_throughput():
