@@ -48,6 +48,8 @@ Feature: A Pacemaker cluster across two sites
       """
     And the invariant "failover budget" is expected to be violated
     And the invariant "lost member is fenced" is expected to be violated
+    # DRBD freezes the disk of an isolated node until its peer is fenced, so that node cannot stop the service.
+    And the invariant "no service without quorum" may also be violated
     When site A is <gone>
     Then the invariant "failover budget" is violated within 80 seconds
     And the invariant "lost member is fenced" is violated within 90 seconds
