@@ -213,7 +213,7 @@ def has_quorum(topology: Topology, impact: Impact, partition: Partition) -> bool
         return False
     if quorum.without_quorum == "ignore":
         return True
-    if quorum.policy == "two_node" and impact.votes in (0, topology.expected_votes):
+    if impact.two_node or (quorum.policy == "two_node" and impact.votes in (0, topology.expected_votes)):
         return True
     votes = topology.votes_of(partition)
     if any(_reaches_quorum_device(topology, impact, node) for node in partition):

@@ -74,6 +74,8 @@ class Impact:
     quorum_device: bool = False
     #: A wrong number of expected votes, or 0 if the topology's number applies.
     votes: int = 0
+    #: Whether the two remaining voters were given ``two_node``, so that each has quorum alone.
+    two_node: bool = False
     #: Services that no node can run or no client can reach: all nodes have lost the disk, export or address.
     stopped: frozenset[str] = frozenset()
     #: Unmanaged services. The cluster need not recover them.

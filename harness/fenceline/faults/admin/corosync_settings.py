@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from functools import partial
 from typing import TYPE_CHECKING, Annotated, Any, ClassVar, cast
@@ -23,7 +23,9 @@ if TYPE_CHECKING:
 #: This module's section of the fault reference: title, how the faults are injected, how they are healed.
 FAMILY = ("Administration, corosync.conf", "inside the guests, with corosync-cfgtool -R", "the old file is reloaded")
 
-_CONF = "/etc/corosync/corosync.conf"
+CONF = "/etc/corosync/corosync.conf"
+#: What a change of the file claims. A reload also resets the expected votes.
+CLAIMS = frozenset({Claim("the file corosync.conf"), Claim("the expected votes")})
 _RELOAD_TIMEOUT_S = 20.0
 _CONSENSUS_FACTOR = 1.2  # Corosync's default consensus is this many tokens
 #: One reload may divide the token timeout by this. knet pings every quarter of that timeout, and takes a link down if
@@ -33,6 +35,16 @@ _SAFE_SHORTENING = 1.5
 
 def _corosync_conf(cluster: ClusterHandle, changes: Mapping[str, str]) -> str:
     return cast(RunsCorosync, cluster.stack).corosync_conf(changes)
+
+
+def reload_corosync(cluster: ClusterHandle, members: Sequence[str]) -> None:
+    """Have Corosync read its file again. The request of one of ``members`` reaches all."""
+    cluster.poll(
+        lambda: any(cluster.session(node).run("corosync-cfgtool -R", within=20, check=False).ok for node in members),
+        _RELOAD_TIMEOUT_S,
+        "Corosync to accept the file",
+        FaultError,
+    )
 
 
 def _members_that_are_down(context: StepContext, arguments: Mapping[str, Any]) -> tuple[str, ...]:
@@ -64,8 +76,7 @@ class CorosyncReload(OnCluster):
         return corosync_setting_problem(self.key, self.value)
 
     def claims(self, topology: Topology) -> frozenset[Claim]:
-        # A reload also resets the expected votes.
-        return frozenset({Claim("the file corosync.conf"), Claim("the expected votes")})
+        return CLAIMS
 
     def restores(self, topology: Topology) -> list[UnitOf]:
         return [unit for node in self.missed_by for unit in software_units(topology, node)]
@@ -89,16 +100,8 @@ class CorosyncReload(OnCluster):
     def _reload(self, cluster: ClusterHandle, text: str) -> None:
         members = self.healed_inside(cluster.topology)
         for node in members:
-            cluster.session(node).run(f"cat > {_CONF} && sync {_CONF}", within=20, text=text)
-        # One member's request makes all reload their files.
-        cluster.poll(
-            lambda: any(
-                cluster.session(node).run("corosync-cfgtool -R", within=20, check=False).ok for node in members
-            ),
-            _RELOAD_TIMEOUT_S,
-            "Corosync to accept the file",
-            FaultError,
-        )
+            cluster.session(node).run(f"cat > {CONF} && sync {CONF}", within=20, text=text)
+        reload_corosync(cluster, members)
 
     def inject(self, cluster: ClusterHandle) -> None:
         self._reload(cluster, _corosync_conf(cluster, {self.key: self.value}))
@@ -138,6 +141,6 @@ class CorosyncReload(OnCluster):
     def confirm_healed(self, cluster: ClusterHandle) -> dict[str, Any]:
         original = _corosync_conf(cluster, {}).strip()
         for node in self.healed_inside(cluster.topology):
-            if cluster.session(node).run(["cat", _CONF], within=20).out.strip() != original:
-                raise FaultError(f"{node} still has the changed {_CONF}")
+            if cluster.session(node).run(["cat", CONF], within=20).out.strip() != original:
+                raise FaultError(f"{node} still has the changed {CONF}")
         return {"file": "restored"}

@@ -47,7 +47,7 @@ def parse_device_votes(text: str) -> int | None:
     return int(match[1]) if match else None
 
 
-def _quorum_status(cluster: ClusterHandle, node: str) -> str:
+def quorum_status(cluster: ClusterHandle, node: str) -> str:
     # The exit status is 2 without quorum.
     return cluster.session(node).run(["corosync-quorumtool", "-s"], within=20, check=False).out
 
@@ -65,7 +65,7 @@ def _wait_for_all_members(cluster: ClusterHandle, parse: Any, is_expected: Any, 
     values: dict[str, Any] = {}
 
     def all_agree() -> bool:
-        values.update({node: parse(_quorum_status(cluster, node)) for node in _running_members(cluster)})
+        values.update({node: parse(quorum_status(cluster, node)) for node in _running_members(cluster)})
         return bool(values) and all(is_expected(value) for value in values.values())
 
     try:
@@ -108,7 +108,7 @@ class QuorumDeviceStop(OnCluster):
             raise FaultError(f"not confirmed: corosync-qnetd still runs on {device}")
 
         def is_vote_gone() -> bool:
-            return not any(parse_device_votes(_quorum_status(cluster, node)) for node in _running_members(cluster))
+            return not any(parse_device_votes(quorum_status(cluster, node)) for node in _running_members(cluster))
 
         return {"corosync-qnetd": "gone", "vote_is_gone": wait_for_reaction(cluster, is_vote_gone, _NOTICE_TIMEOUT_S)}
 

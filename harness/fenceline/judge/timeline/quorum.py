@@ -63,8 +63,10 @@ def _false_quorum(history: History) -> Iterator[Interval]:
                 has_seen_all = False  # the machine or its cluster stack restarted
                 continue
             has_seen_all = has_seen_all or view.members.issuperset(topology.cluster_nodes)
-            votes = max((record.impact.votes for record in faults_during(history, Edge.of(view).span)), default=0)
-            is_justified = has_quorum(topology, Impact(votes=votes), view.members) and (has_seen_all or not must_wait)
+            impacts = [record.impact for record in faults_during(history, Edge.of(view).span)]
+            votes = max((impact.votes for impact in impacts), default=0)
+            rules = Impact(votes=votes, two_node=any(impact.two_node for impact in impacts))
+            is_justified = has_quorum(topology, rules, view.members) and (has_seen_all or not must_wait)
             if view.quorate and not is_justified:
                 yield Interval(node, QUORUM, Edge.of(view), end, value=False)
 
