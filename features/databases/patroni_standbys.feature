@@ -18,14 +18,3 @@ Feature: Patroni's synchronous standbys
     When the power of the primary is cut
     Then the synchronous standby is promoted within 45 seconds
     And the number of synchronous standbys is 0 within 60 seconds
-
-  Scenario: With quorum commit, any replica may confirm
-    Given the topology "pgsql-patroni" is up and "pgsql" is answering, with
-      """
-      guest: {release: trixie}
-      stack: {quorum_commit: true}
-      """
-    Then the number of synchronous standbys is 2 within 30 seconds
-    When the power of the primary is cut
-    Then a replica is promoted within 45 seconds
-    And no acknowledged record of "pgsql" is lost

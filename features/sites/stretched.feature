@@ -81,3 +81,7 @@ Feature: A Pacemaker cluster across two sites
     When site A is lost
     Then the invariant "failover budget" is violated within 80 seconds
     When site A is restored
+    # The records can be read only where the address works.
+    Then all nodes are online within 400 seconds
+    When "ledger" is moved to the active node
+    Then "ledger" answers within 120 seconds

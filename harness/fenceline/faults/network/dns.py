@@ -56,8 +56,9 @@ class DnsGone(GuestFault):
         )
 
     def _time_lookup(self, cluster: ClusterHandle) -> float:
-        """Return the seconds that a lookup of a nonexistent name takes."""
-        command = "B=$(date +%s%N); getent hosts no-such-name.invalid >/dev/null; echo $(($(date +%s%N) - B))"
+        """Return the seconds that a lookup of a nonexistent name takes, up to 5."""
+        lookup = "timeout 5 getent hosts no-such-name.invalid >/dev/null"
+        command = f"B=$(date +%s%N); {lookup}; echo $(($(date +%s%N) - B))"
         elapsed_ns = int(self._run(cluster, command))
         return elapsed_ns / 1e9
 
