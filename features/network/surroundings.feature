@@ -22,15 +22,13 @@ Feature: Name servers, and networks that come up late
     When no name server answers the active node
     Then "web" stays on the active node for 10 seconds
 
-  Scenario: A member gets its service network late
+  Scenario Outline: A member gets a network late
     Given the topology "web-iscsi" is up and "web" is answering
-    When the standby is reset, and its service network comes up 20 seconds late
+    When the standby is reset, and its <network> network comes up 20 seconds late
     Then the standby rejoins within 90 seconds
     And "web" was not interrupted
 
-  @known_bad
-  Scenario: Corosync does not wait for its address
-    Given the topology "web-iscsi" is up and "web" is answering
-    And the invariant "recovery" is expected to be violated
-    When the standby is reset, and its heartbeat network comes up 20 seconds late
-    And 30 seconds pass
+    Examples:
+      | network   |
+      | service   |
+      | heartbeat |
