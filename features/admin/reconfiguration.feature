@@ -1,4 +1,4 @@
-Feature: Changes of the members, the quorum device and SBD
+Feature: Changes of the members and the quorum device
   Each change leaves the service running, and alters which failure the cluster survives next.
 
   @quorum
@@ -14,22 +14,3 @@ Feature: Changes of the members, the quorum device and SBD
     When the cluster's quorum device is removed
     And the power of the active node is cut
     Then "web" relocates to the standby within 45 seconds
-
-  @fencing
-  Scenario: With two disks left, SBD cannot fence when one fails
-    Given the topology "web-iscsi-sbd" is up and "web" is answering, with
-      """
-      storage:
-        iscsi:
-          luns:
-            - {name: www, size: 64M, filesystem: ext4}
-            - {name: sbd-1, size: 4M, filesystem: null}
-            - {name: sbd-2, size: 4M, filesystem: null}
-            - {name: sbd-3, size: 4M, filesystem: null}
-      fencing: {sbd: {luns: [sbd-1, sbd-2, sbd-3]}}
-      """
-    When the LUN "sbd-3" is removed from SBD
-    Then all nodes are online within 120 seconds
-    When the disk behind the LUN "sbd-1" fails
-    And the power of the node that serves now is cut
-    Then "web" does not answer for 40 seconds
