@@ -18,6 +18,7 @@ from fenceline.applications import tables
 from fenceline.applications.address_responder import seed_address_responders
 from fenceline.applications.iscsi_client import seed_initiators
 from fenceline.bring_up.access import close_ssh_connections
+from fenceline.bring_up.balancer import seed_balancer
 from fenceline.bring_up.cached_disks import copy_disk, make_root_disk, root_disk, seed_stock_boot
 from fenceline.core.clock import Clock
 from fenceline.core.key_derivation import derive_bytes
@@ -199,6 +200,7 @@ class MachinePlan:
         if node not in topology.provisioned_nodes:
             for daemon in DAEMON_KINDS.values():
                 daemon.seed_helper(topology, node, seed)
+        seed_balancer(topology, node, seed)
         seed_address_responders(topology, node, seed)
         seed_initiators(topology, node, seed)
         for kind in kinds:

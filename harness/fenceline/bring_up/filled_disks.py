@@ -32,7 +32,7 @@ def filled_folder(topology: Topology, images: Mapping[str, GuestImage]) -> Path:
     """Return the place of the disks of ``topology``. Its budgets and client machines make no difference."""
     # A stack that replicates a database may keep its own settings beside the data, as Patroni does.
     stack = topology.stack.model_dump(mode="json") if topology.stack.replicates else topology.stack.kind
-    owners = [node for node in topology.nodes if topology.nodes[node].role != "client"]
+    owners = [node for node in topology.nodes if topology.nodes[node].role not in ("client", "balancer")]
     services = {
         name: service.model_dump(mode="json", include={"group", "data"}) for name, service in topology.services.items()
     }

@@ -46,7 +46,7 @@ def health_problems(cluster: ClusterHandle) -> list[str]:
     # services without an address or an application are not probed
     problems += [
         f"{name} does not answer on "
-        + ("every node" if service.active == "all" else " or ".join(service.endpoints) or "its VIP")
+        + ("every node" if service.active == "all" else " or ".join(service.fronts) or "its VIP")
         for name, service in cluster.topology.services.items()
         if serves_clients(service) and not cluster.services.is_answering(name)
     ]

@@ -102,6 +102,7 @@ def quiet_s(topology: Topology, after_repair: bool = False) -> float:
         timers_s += [topology.stack.placement_s(topology, name) for name in topology.services]
     if sbd := topology.fencing.sbd:
         timers_s.append(sbd.watchdog_timeout)
+    timers_s += [service.balancer.reaction_s for service in topology.services.values() if service.balancer]
     return max(timers_s) + FIRST_ACTION_S
 
 

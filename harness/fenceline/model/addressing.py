@@ -38,12 +38,21 @@ MAX_OF_ROLE: dict[NodeRole, int] = {
     "quorum-device": MAX_HELPERS,
     "real-server": MAX_HELPERS,
     "client": MAX_HELPERS,
+    "balancer": MAX_HELPERS,
 }
 VIP_FIRST = 128
 IPV6_PREFIX_LENGTH = 64
 _FREE_LAST = 239  # higher addresses may be Fenceline's: see ``_free_address``
 #: The host number of the first machine of each role.
-_FIRST = {"cluster": 11, "remote": 31, "storage": 41, "quorum-device": 51, "real-server": 61, "client": 71}
+_FIRST = {
+    "cluster": 11,
+    "remote": 31,
+    "storage": 41,
+    "quorum-device": 51,
+    "real-server": 61,
+    "client": 71,
+    "balancer": 91,
+}
 _BMC_OFFSET = 100
 _PDU_FIRST = 101
 _HARNESS = 1

@@ -15,6 +15,7 @@ from fenceline.model.addressing import (
     bmc_address,
     longest_prefix,
 )
+from fenceline.model.balancer import balancer_problems
 from fenceline.model.cluster_rules import cluster_problems
 from fenceline.model.daemon import DAEMON_KINDS
 from fenceline.model.declared_daemon_rules import declared_problems
@@ -50,6 +51,7 @@ def topology_problems(topology: TopologyFields) -> list[str]:
         *_network_problems(topology),
         *_node_problems(topology),
         *site_problems(topology),
+        *balancer_problems(topology),
         *_address_problems(topology),
         *_storage_problems(topology),
         *fencing_problems(topology),

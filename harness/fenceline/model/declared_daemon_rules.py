@@ -135,7 +135,7 @@ def _replication_problems(topology: TopologyFields, name: str, service: Service)
     if (guarantees := service.guarantees) is None:
         return
     is_database = isinstance(service.daemon, AgentResource) and service.protocol in DATABASE_PROTOCOLS
-    if not is_database or not (service.vip or service.endpoints):
+    if not is_database or not (service.vip or service.fronts):
         protocols = ", ".join(DATABASE_PROTOCOLS)
         yield f"{path}.guarantees: the group needs a vip, and a {{kind: resource}} with one of the probes {protocols}"
     if guarantees.write_quorum > (copies := len(topology.cluster_nodes) if topology.is_replicated(name) else 1):

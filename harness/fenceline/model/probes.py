@@ -95,6 +95,7 @@ def describe_probe(topology: Topology, name: str) -> str:
     else:
         where = f"{service.vip.address} port" if service.vip and service.active == "one" else "each node, port"
         where = f"any of {', '.join(service.endpoints)}, port" if service.endpoints else where
+        where = f"the balancer {service.balancer.node}, port" if service.balancer else where
         text = _probe_text(service.protocol, service.probe_request, f"{where} {service.port}")
         text += " with TLS" * service.login.tls
         text += ", and writes" * service.supports_appends

@@ -47,7 +47,7 @@ class ReplicatingStackModel(StackModel):
             yield f"nodes: a majority needs three members to survive a loss, not {len(topology.cluster_nodes)}"
         for name, service in topology.services.items():
             kinds = [getattr(resource, "daemon", resource.kind) for resource in service.group]
-            if kinds != [self.application, "vip"]:
+            if kinds != [self.application, "vip"] and not (kinds == [self.application] and service.balancer):
                 yield f"services.{name}.group: must be {{kind: resource, daemon: {self.application}}} and a vip"
             if service.domain.nodes or service.domain.ordered or service.domain.failback:
                 yield f"services.{name}.domain: {self.kind} has no preferred nodes; set it to {{ordered: false}}"

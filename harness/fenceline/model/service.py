@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING, Annotated, Literal
 
 from pydantic import AfterValidator, Field, IPvAnyAddress, model_validator
 
+from fenceline.model.balancer import Balancer
 from fenceline.model.connections import KEPT_PROTOCOLS, Connections
 from fenceline.model.daemon import DAEMON_KINDS, DaemonKind, default_daemon
 from fenceline.model.declared_daemons import AgentResource, Extra, LocalDisk, Options, ProbeInterval, Records
@@ -251,6 +252,9 @@ class Service(Strict):
             "with one until it fails there"
         ),
     )
+    balancer: Balancer | None = Field(
+        None, exclude_if=lambda balancer: balancer is None, description="clients connect to it, and not to a vip"
+    )
     domain: FailoverDomain = FailoverDomain()
     failover_budget: Duration = Field(45.0, description="the longest downtime that a survivable fault may cause")
     data: ServiceData | None = Field(
@@ -404,9 +408,14 @@ class Service(Strict):
         return self.vip.probe_port if self.vip else None
 
     @property
+    def fronts(self) -> tuple[str, ...]:
+        """The machines to whose own addresses its clients connect: its balancer, or its ``endpoints``."""
+        return (self.balancer.node,) if self.balancer else self.endpoints
+
+    @property
     def has_address(self) -> bool:
-        """Whether clients know where to reach it: at a VIP, at its endpoints, or on every node."""
-        return self.vip is not None or bool(self.endpoints) or self.active == "all"
+        """Whether clients know where to reach it: at a VIP, at its ``fronts``, or on every node."""
+        return self.vip is not None or bool(self.fronts) or self.active == "all"
 
     @property
     def login(self) -> Login:
@@ -422,7 +431,8 @@ class Service(Strict):
     @property
     def is_probed_at_vip(self) -> bool:
         """Whether clients probe its VIP. Clients behind a router then depend on its gratuitous ARP."""
-        return self.vip is not None and self.port is not None and self.active == "one" and self.client is None
+        is_direct = self.client is None and self.balancer is None
+        return self.vip is not None and self.port is not None and self.active == "one" and is_direct
 
     @property
     def protocol(self) -> str:

@@ -21,7 +21,7 @@ def site_problems(topology: TopologyFields) -> Iterator[str]:
     if len(topology.sites) > MAX_SITES:
         yield f"nodes: {len(topology.sites)} sites, at most {MAX_SITES} are supported"
     for name, node in topology.nodes.items():
-        if node.site is None and node.role != "client":
+        if node.site is None and node.role not in ("client", "balancer"):
             yield f"nodes.{name}: give it a site too, even one of its own: otherwise no loss of a site would take it"
     for name, pdu in topology.fencing.pdus.items():
         sites = {topology.nodes[node].site for node in pdu.outlets.values() if node in topology.nodes}

@@ -340,10 +340,11 @@ class TopologyFields(Strict):
         base, overrides = self.guest.with_packages(self.packages), self.nodes[node].guest
         guest = overrides.merged_over(base) if overrides is not None else base
         tools = workload_packages(self.workloads, self.nodes_with("client"), node)
+        tools |= {"haproxy"} if self.nodes[node].role == "balancer" else set()
         guest = guest.with_packages(tools - set(guest.packages))
         if node in self.provisioned_nodes:
             return guest if guest.image else blank_guest(guest)
-        return Guest().with_packages(self.packages) if guest.image else guest
+        return Guest().with_packages({*self.packages, *tools}) if guest.image else guest
 
     def has_cloud_image(self, node: str) -> bool:
         """Return whether ``node`` boots the user's image, with its own kernel, udev and network manager."""
@@ -351,7 +352,7 @@ class TopologyFields(Strict):
 
     @property
     def provisioned_nodes(self) -> tuple[str, ...]:
-        """The machines that ``provision`` sets up: all but the site's storage hosts, and Fenceline's own client."""
+        """The machines that ``provision`` sets up: all but storage hosts, balancers and Fenceline's own client."""
         return self.installer.blank_nodes
 
     @property
@@ -421,6 +422,7 @@ class TopologyFields(Strict):
             "storage": {"management", "storage"},
             "real-server": {"management", "service"},
             "client": {"management", "service"},
+            "balancer": {"management", "service"},
         }.get(self.nodes[node].role, {"management"})
         return tuple(name for name, network in self.networks.items() if network.role in roles)
 

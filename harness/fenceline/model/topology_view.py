@@ -13,7 +13,7 @@ from fenceline.model.declared_daemons import Options
 from fenceline.model.fencing import Fencing
 from fenceline.model.strict import Strict
 
-NodeRole = Literal["cluster", "remote", "storage", "quorum-device", "real-server", "client"]
+NodeRole = Literal["cluster", "remote", "storage", "quorum-device", "real-server", "client", "balancer"]
 NetworkRole = Literal["heartbeat", "service", "storage", "management"]
 
 
@@ -75,6 +75,8 @@ class ServiceView(Protocol):
     def meta(self) -> Options: ...
     @property
     def virtual_server(self) -> VirtualServerView | None: ...
+    @property
+    def balancer(self) -> object: ...
 
 
 class StackView(Protocol):

@@ -54,10 +54,8 @@ def targets_of(topology: Topology, name: str, service: Service) -> list[Target]:
         return [
             Target(name, node, str(address(topology, node, network)), service.port) for node in topology.cluster_nodes
         ]
-    if service.endpoints:
-        first, *others = (
-            str(address(topology, node, topology.networks_with("service")[0])) for node in service.endpoints
-        )
+    if service.fronts:
+        first, *others = (str(address(topology, node, topology.networks_with("service")[0])) for node in service.fronts)
         return [Target(name, None, first, service.port, alternatives=tuple(others))]
     if service.vip is None:
         return []

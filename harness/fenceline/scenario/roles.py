@@ -16,7 +16,7 @@ _ORDINALS = ("first", "second", "third", "fourth")
 ROLE = (
     rf"{THE_DC}|the (?:{'|'.join(_ORDINALS)}) (?:node|standby|replica|follower|real server)|the storage host(?: \d+)?"
     r"|the (?:active node|node that holds the VIP|standby|primary|replica|leader|follower|client|quorum device)"
-    r"|the synchronous standby"
+    r"|the synchronous standby|the balancer"
     r'|the node that serves (?:"[^"]+" )?now'
 )
 
@@ -40,13 +40,13 @@ def assign_roles(topology: Topology, service: str, active: str, synchronous: Col
             node_by_role |= zip(("the primary", "the replica", "the second replica"), (active, *others), strict=False)
         if topology.stack.leader_command:
             node_by_role |= zip(("the leader", "the follower", "the second follower"), (active, *others), strict=False)
-        if topology.services[service].endpoints:
+        if topology.services[service].fronts and not topology.services[service].vip:
             del node_by_role["the node that holds the VIP"]
     for number, node in enumerate(topology.nodes_with("storage"), 1):
         node_by_role["the storage host" if number == 1 else f"the storage host {number}"] = node
     for ordinal, node in zip(_ORDINALS[:3], topology.nodes_with("real-server"), strict=False):
         node_by_role[f"the {ordinal} real server"] = node
-    for role in ("client", "quorum-device"):
+    for role in ("client", "balancer", "quorum-device"):
         for node in topology.nodes_with(role)[:1]:
             node_by_role[f"the {role.replace('-', ' ')}"] = node
     return node_by_role

@@ -87,9 +87,10 @@ class ReplicatingStack(SessionStack):
         """Add the database, keepalived and the start of all units. The bash code ``check`` finds a primary."""
         topology = self.topology
         seed_daemon(seed, topology, next(iter(topology.services)))
-        seed.files |= vip_files(topology, node, check)
+        has_vip = any(service.vip for service in topology.services.values())
+        seed.files |= vip_files(topology, node, check) if has_vip else {}
         if topology.stack.start == "boot":
-            seed.late.append(seed.enable("keepalived", *topology.stack.base_units, wait=False))
+            seed.late.append(seed.enable(*["keepalived"] * has_vip, *topology.stack.base_units, wait=False))
 
     def seed_helper(self, node: str, seed: SeedDisk) -> None:
         """Do nothing: there are no helper machines."""
@@ -239,9 +240,10 @@ def waits_by_failover(failure: Failure, waits: Callable[[Failure], Iterable[Wait
 
 def vip_waits(failure: Failure, primary: str, since: Span) -> Iterator[Wait]:
     """Yield the time ``since`` its promotion until the new ``primary`` had the VIP, or lost power."""
-    if failure.history.topology.stack.leader_command:  # the address does not follow it
+    topology = failure.history.topology
+    if topology.stack.leader_command or not topology.services[failure.service].vip:  # no address follows it
         return
-    held = failure.history.held(vip_key(failure.history.topology.services[failure.service]), primary)
+    held = failure.history.held(vip_key(topology.services[failure.service]), primary)
     lines = failure.new_lines.ranked(failure.span, primary)
     said = cited(next((line for line in lines if "keepalived" in (line.source + line.line).lower()), None))
     settings = failure.settings.quote("keepalived.conf", "script", "interval", "rise", "advert_int", node=primary)

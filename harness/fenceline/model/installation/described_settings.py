@@ -19,7 +19,7 @@ _RESOURCE = r"services\.[^.]+\.group\.\d+"
 _ALWAYS_APPLIED = (
     r"stack\.(config|expected_down|quorum\.stop_within|units|leader|ready|cold_start)",
     r"fencing\.(pdus|bmc_supply|cut_time)",
-    r"services\.[^.]+\.(failover_budget|guarantees|client|endpoints|data)",
+    r"services\.[^.]+\.(failover_budget|guarantees|client|endpoints|balancer|data)",
     rf"{_RESOURCE}\.(probe|probe_port|probe_interval|client_port|other_ports|login|writable|records)",
     r"storage\.drbd\.\d+\.(name|size)",
     r"storage\.nfs\.(server|exports)",

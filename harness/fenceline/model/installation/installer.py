@@ -173,7 +173,9 @@ class Playbook(Installer):
         super().__init__(topology)
         self.settings, self.folder, self.source = settings, settings.folder, str(settings.program)
         nodes = topology.nodes.items()
-        self.blank_nodes = tuple(name for name, node in nodes if node.role != "storage" and name != OWN_CLIENT)
+        self.blank_nodes = tuple(
+            name for name, node in nodes if node.role not in ("storage", "balancer") and name != OWN_CLIENT
+        )
 
     def problems(self) -> Iterator[str]:
         topology = self._topology
