@@ -12,6 +12,8 @@ _FILE = "/etc/fenceline/balancer.cfg"
 _DEFAULTS = """\
 global
     maxconn 2000
+    # A node counts as healthy until its first probe, so probe all at once.
+    max-spread-checks 1
 defaults
     mode tcp
     retries 0

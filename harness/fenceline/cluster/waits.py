@@ -20,6 +20,7 @@ from fenceline.model.event import AgentStart, LockTest, PoweredOff, PoweredOn, R
 #: Seconds within which an NFS client tests its lock once the server's grace period is over. It retries with a backoff
 #: of up to 15 s (Linux's NFS4_POLL_RETRY_MAX).
 _LOCK_TEST_TIMEOUT_S = 20.0
+_SILENT_S = 10.0  # a longer wait for the first write is shown as progress
 _NFS_STATE = "/var/lib/nfs"
 
 
@@ -81,7 +82,13 @@ class Waits:
         """
         cluster = self._cluster
         within, since_ns = cluster.topology.form_deadline, cluster.clock.now_ns()
-        cluster.append_client.wait_acknowledged(within)
+        try:
+            cluster.append_client.wait_acknowledged(min(within, _SILENT_S))
+        except Timeout as error:
+            if within <= _SILENT_S:
+                raise
+            cluster.progress(f"{error.message}; waiting up to {within:g} s")
+            cluster.append_client.wait_acknowledged(within - _SILENT_S)
         for name, service in cluster.topology.services.items():
             if service.nfs_client is not None:
                 is_held = is_event(LockTest, service.nfs_client.node, service=name, state="held")

@@ -44,8 +44,8 @@ def balancer_problems(topology: TopologyFields) -> Iterator[str]:
             yield f"{path}.node: add the machine to nodes, as `{balancer.node}: {{role: balancer}}`"
         elif not set(topology.networks_with("service")) <= set(topology.networks_of(balancer.node)):
             yield f"{path}.node: {balancer.node} must be connected to the service network"
-        if service.endpoints or service.active == "all" or service.real_servers:
-            yield f"{path}: is for a service on one member, without endpoints, real servers or a client machine"
+        if service.active == "all" or service.real_servers:
+            yield f"{path}: is for a service on one member, without real servers or a client machine"
         if service.daemon is None or service.protocol == "tcp":
             yield f"{path}: it accepts every connection, so the application needs a probe that reads a reply"
         if (other := used.setdefault((balancer.node, service.port), name)) != name:

@@ -79,7 +79,8 @@ class AppendClient:
                     assert cluster is not None
                     self._writers[name][target] = DeclaredWriter(target, appends, cluster, fabric, log, loop)
                 elif service.protocol in SESSIONS:
-                    database = Database(service.protocol, fabric, log.clock, service.login, tuple(topology.nodes))
+                    nodes, balancer = tuple(topology.nodes), target.address if service.balancer else None
+                    database = Database(service.protocol, fabric, log.clock, service.login, nodes, balancer)
                     self._writers[name][target] = DatabaseWriter(database, appends)
                 else:
                     self._writers[name][target] = HttpWriter(appends, fabric.tcp_socket, log, loop)

@@ -26,6 +26,8 @@ class Database:
     clock: Clock
     login: Login = DEFAULT_LOGIN
     nodes: tuple[str, ...] = ()
+    #: The address of its balancer, behind which a new connection may reach a node that takes what one has refused.
+    balancer: str | None = None
 
     def connect(self, endpoint: tuple[str, int], within: float) -> socket.socket:
         """Return a connected socket whose operations may each take ``within`` seconds. Raise OSError if that fails."""
@@ -74,8 +76,9 @@ class ClientThread:
         return self._session
 
     def recover_from(self, error: Exception) -> None:
-        """Close the connection, unless ``error`` has left it usable."""
-        if not isinstance(error, Rejected):
+        """Close the connection, unless ``error`` has left it usable and another would reach the same server."""
+        is_balanced = self._endpoint is not None and self._endpoint[0] == self._database.balancer
+        if is_balanced or not isinstance(error, Rejected):
             self._disconnect()
 
     def end(self) -> None:

@@ -9,6 +9,7 @@ from __future__ import annotations
 import re
 import shlex
 import textwrap
+from collections import deque
 from collections.abc import Callable
 from functools import partial
 from typing import Any, Protocol
@@ -51,8 +52,19 @@ def vip_owner(nodes: Nodes, vip: str) -> str | None:
     return next(filter(nodes.is_running, candidates), None)
 
 
+def is_balancer(topology: Topology, host: str) -> bool:
+    """Return whether ``host`` is the address of a balancer."""
+    network = topology.networks_with("service")[0]
+    return any(str(address(topology, node, network)) == host for node in topology.nodes_with("balancer"))
+
+
 def machine_at(nodes: Nodes, host: str) -> str | None:
-    """Return the machine whose own address in the service network is ``host``, or else the holder of that VIP."""
+    """Return the machine whose own address in the service network is ``host``, or else the holder of that VIP.
+
+    Return None for a balancer, which does not tell who answers.
+    """
+    if is_balancer(nodes.topology, host):
+        return None
     topology, network = nodes.topology, nodes.topology.networks_with("service")[0]
     own = (node for node in topology.nodes_in(network) if str(address(topology, node, network)) == host)
     return next(own, None) or vip_owner(nodes, host)
@@ -66,9 +78,10 @@ def serving_node(nodes: Nodes, is_relayed: bool, host: str) -> str | None:
 
 
 def leader_address(nodes: Nodes, host: str) -> str | None:
-    """Return the leader's own address if ``host`` is another member's. Return None unless exactly one member leads."""
+    """Return the leader's own address if ``host`` is another member's or a balancer's, and exactly one member leads."""
     topology, leaders = nodes.topology, _leaders(nodes)
-    if len(leaders) != 1 or machine_at(nodes, host) not in set(topology.cluster_nodes) - set(leaders):
+    is_follower = machine_at(nodes, host) in set(topology.cluster_nodes) - set(leaders)
+    if len(leaders) != 1 or not (is_follower or is_balancer(topology, host)):
         return None
     return str(address(topology, leaders[0], topology.networks_with("service")[0]))
 
@@ -94,6 +107,7 @@ class DeclaredWriter:
         self._write, self._read = resource.records.write, resource.records.read
         self._placeholders = placeholder_values(nodes.topology, target.service, resource)
         self._make_socket = partial(fabric.tcp_socket, address_family(target.address))
+        self._runners = deque(nodes.topology.cluster_nodes)  # behind a balancer, the first runs the commands
         request = partial(self._http_request, self._write, "POST")
         self._writer = (
             HttpWriter(appends, self._make_socket, log, loop, request)
@@ -135,14 +149,27 @@ class DeclaredWriter:
         lines = [f"{method or default_method} {path} HTTP/1.0", *(f"{name}: {text}" for name, text in headers.items())]
         return "\r\n".join([*lines, "", ""]).encode() + body
 
-    def _run(self, command: str, endpoint: tuple[str, int], within: float) -> tuple[str, str]:
-        """Run ``command`` on the machine at ``endpoint``. Return that and the output, or raise OSError."""
+    def _run(self, command: str, endpoint: tuple[str, int], within: float) -> tuple[str | None, str]:
+        """Run ``command`` on the machine at ``endpoint``. Return that and the output, or raise OSError.
+
+        For a balancer, it runs on one member until it fails there, and no machine is returned.
+        """
+        if is_balancer(self._nodes.topology, endpoint[0]):
+            runner = next(filter(self._nodes.is_running, tuple(self._runners)), self._runners[0])
+            try:
+                return None, self._run_on(runner, command, within)
+            except OSError:
+                self._runners.rotate(-1)
+                raise
         if (node := machine_at(self._nodes, endpoint[0])) is None:
             raise OSError(f"no node has {endpoint[0]}")
         if self._target.alternatives:  # the command would succeed on a machine that no client can reach
             with self._make_socket() as sock:
                 sock.settimeout(_CONNECT_TIMEOUT_S * self._clock.time_scale)
                 sock.connect(endpoint)
+        return node, self._run_on(node, command, within)
+
+    def _run_on(self, node: str, command: str, within: float) -> str:
         # Without a limit in the guest, the commands of a stalled application would pile up there.
         limited = f"timeout --signal=KILL {within:g} sh -c {shlex.quote(command)}"
         try:
@@ -154,7 +181,7 @@ class DeclaredWriter:
         if result.status:
             output = textwrap.shorten(f"{result.err} {result.out}"[:2000], 200)
             raise OSError(f"the command exited with status {result.status} on {node}: {output}")
-        return node, result.out
+        return result.out
 
     def _write_by_command(self, stopping: Flag) -> None:
         number, sent_ns, node, error = self._appends.next_number(), self._clock.now_ns(), None, None

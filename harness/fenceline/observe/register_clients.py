@@ -20,7 +20,7 @@ from fenceline.model.event import RegisterInvocation, RegisterResult
 from fenceline.model.topology import Topology
 from fenceline.observe.database_client import ClientThread, Database
 from fenceline.observe.database_sessions import Rejected
-from fenceline.observe.declared_records import Nodes, machine_at
+from fenceline.observe.declared_records import Nodes, is_balancer, machine_at
 from fenceline.observe.log import EventLog
 from fenceline.observe.targets import targets_of
 
@@ -51,8 +51,10 @@ class RegisterClients:
         for name, service in ((name, service) for name, service in services.items() if service.guarantees):
             (vip,), network = targets_of(topology, name, service), topology.networks_with("service")[0]
             own_port = (service.daemon and service.daemon.port) or vip.port
-            database = Database(service.protocol, self._network, clock, service.login, tuple(self._topology.nodes))
-            for client, node in enumerate([*[None] * VIP_CLIENTS * bool(service.vip), *topology.cluster_nodes]):
+            balancer = vip.address if service.balancer else None
+            database = Database(service.protocol, self._network, clock, service.login, tuple(topology.nodes), balancer)
+            front_clients = VIP_CLIENTS if service.vip or service.balancer else 0
+            for client, node in enumerate([*[None] * front_clients, *topology.cluster_nodes]):
                 endpoint = (str(address(topology, node, network)), own_port) if node else vip.endpoint
                 randomness = random.Random(clock.random_bytes(8, f"client {client} of {name}"))
                 identity = {"service": name, "client": client, "recipient": node}
@@ -128,7 +130,8 @@ class RegisterClients:
         daemon = self._topology.services[service].daemon
         if named in self._topology.nodes or not (self._cluster and daemon):
             return named
-        return machine_at(self._cluster, endpoint[0] if endpoint[1] == daemon.port else named) or named
+        is_direct = endpoint[1] == daemon.port and not is_balancer(self._topology, endpoint[0])
+        return machine_at(self._cluster, endpoint[0] if is_direct else named) or named
 
     def _track_replication(self, service: str, node: str | None, action: str, value: int | None) -> None:
         if action == "read":
