@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import contextlib
+from pathlib import Path
 
 from fenceline.core.errors import FaultError
 from fenceline.faults import FAULTS, make_fault
@@ -10,17 +11,20 @@ from fenceline.faults.compatibility import incompatibility
 from fenceline.faults.parameters import default_of, types_of
 from fenceline.model.load import load_topology
 
+THREE_SBD_DISKS = Path(__file__).with_name("three-sbd-disks.yaml")
 #: For each fault: a compatible topology, parameters, and optionally a second, overlapping set of parameters.
 #: Faults that are not listed use the first compatible topology of FITS_ALL, with names from it.
 EXAMPLES: dict[str, tuple[str, dict, dict | None]] = {
     "ban": ("web-iscsi", {"service": "web", "node": "rs-02"}, {"service": "web", "node": "rs-01"}),
     "bond-leg-fails": ("web-bond", {"node": "rs-01", "network": "service"}, None),
     "etcd-lost": ("pgsql-patroni", {}, None),
+    "patroni-setting": ("pgsql-patroni", {}, {"value": "5"}),
     "patroni-paused": ("pgsql-patroni", {}, None),
     "replication-lag": ("pgsql-paf", {"node": "db-02", "service": "pgsql"}, None),
     "process-hang": ("web-iscsi", {"node": "rs-01", "named": "iscsid"}, None),
     "process-kill": ("web-iscsi", {"node": "rs-01", "named": "iscsid"}, None),
     "quorum-device-removed": ("web-iscsi-qdevice", {}, None),
+    "sbd-disk-removed": (str(THREE_SBD_DISKS), {"lun": "sbd-3"}, {"lun": "sbd-1"}),
     "site-isolated": ("ledger-stretched", {"site": "A"}, {"site": "B"}),
     "site-link-cut": ("ledger-stretched", {"site": "A", "other": "B"}, {"site": "B", "other": "A", "percent": 5}),
     "site-link-slow": ("ledger-stretched", {"site": "A", "other": "B", "latency": 0.1}, None),

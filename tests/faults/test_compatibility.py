@@ -48,7 +48,9 @@ CASES = list(wrong_names())
 )
 def test_unknown_name_is_incompatible(name, topology, parameters, fragment):
     reason = incompatibility(make_fault(name, **parameters), load_topology(topology))
-    assert reason is not None and reason.startswith(f"no {fragment} 'nowhere' in {topology}; there are "), reason
+    assert reason is not None and reason.startswith(
+        f"no {fragment} 'nowhere' in {load_topology(topology).name}; there are "
+    ), reason
 
 
 @pytest.mark.parametrize(

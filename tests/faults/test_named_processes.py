@@ -72,3 +72,12 @@ def test_a_name_stays_text_and_must_match_something(processes, tmp_path, kind):
     with pytest.raises(FaultError, match=f"no {kind} .* runs on a"):
         make_fault("process-kill", node="a", named=f"no-such'; touch {tmp_path}/ran; '", kind=kind).inject(CLUSTER)
     assert not (tmp_path / "ran").exists()
+
+
+def test_a_star_stands_for_any_text_but_not_at_the_start(processes):
+    title, worker, other = processes
+    make_fault("process-hang", node="a", named=title.replace("worker (1.", "* (")).inject(CLUSTER)
+    eventually(lambda: state(worker) == "T")
+    assert state(other) != "T"
+    with pytest.raises(FaultError, match="starts with"):
+        make_fault("process-hang", node="a", named="* worker")

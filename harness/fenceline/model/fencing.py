@@ -13,6 +13,8 @@ from fenceline.model.units import Duration
 #: The built-in device names. Every other name is a PDU. SCSI means persistent reservations (fence_scsi), which only cut
 #: a node off from its disks.
 IPMI, SBD, SCSI, VIRSH = "ipmi", "sbd", "scsi", "virsh"
+#: The resource that writes the poison pills in a generated cluster.
+SBD_RESOURCE = "fence-sbd"
 #: The user name of the virtual BMCs, and of the hypervisor's login.
 BMC_USER = "fenceline"
 

@@ -174,6 +174,15 @@ class PausesFailover(Protocol):
 
 
 @runtime_checkable
+class HasDynamicSettings(Protocol):
+    """Change a setting that all members share, as ``patronictl edit-config`` does. None stands for its default."""
+
+    def setting(self, key: str) -> object: ...
+    def original_setting(self, key: str) -> object: ...
+    def change_setting(self, key: str, value: object) -> None: ...
+
+
+@runtime_checkable
 class MaintainsNodes(Protocol):
     """The ability ``node maintenance``: stop managing the resources on one node."""
 

@@ -51,7 +51,7 @@ from fenceline.model.storage import storage_kinds_in
 from fenceline.model.topology import Service, Topology
 from fenceline.model.virtual_machines import is_virtual_machine
 
-#: What a step needs to expect a fencing: software that could fence. If fencing is switched off, the step fails.
+#: What a step needs to expect a fencing: software or a watchdog that could. If that is switched off, the step fails.
 FENCER = "fencing software"
 
 
@@ -106,7 +106,7 @@ def capabilities_of(topology: Topology) -> frozenset[str]:
     names |= {"leader"} if topology.stack.leader_command else set()
     if topology.fencing.method != "none":
         names.add("fencing")
-    if names & {"fencing", "fencing by hand"}:
+    if names & {"fencing", "fencing by hand"} or getattr(topology.stack, "watchdog", "off") != "off":
         names.add(FENCER)
     if IPMI in topology.fencing.devices:
         names.add("BMC")

@@ -1,18 +1,21 @@
-"""Faults that are specific to Patroni: its maintenance mode, and the loss of etcd."""
+"""Faults that are specific to Patroni: its maintenance mode, its settings, and the loss of etcd."""
 
 from __future__ import annotations
 
 import contextlib
+import json
+import re
 from dataclasses import dataclass
 from functools import partial
-from typing import TYPE_CHECKING, Any, ClassVar, cast
+from typing import TYPE_CHECKING, Annotated, Any, ClassVar, cast
 
 from fenceline.core.errors import FaultError, FencelineError
 from fenceline.faults.base import OnCluster, fault, wait_for_reaction, wait_until_shown
 from fenceline.faults.claims import Claim, UnitOf, guest_claim
+from fenceline.faults.parameters import Choice, Text
 from fenceline.faults.step_text import StepText
 from fenceline.model.impact import Impact
-from fenceline.stacks.base import PausesFailover
+from fenceline.stacks.base import HasDynamicSettings, PausesFailover
 
 if TYPE_CHECKING:
     from fenceline.faults.cluster_handle import ClusterHandle
@@ -22,6 +25,15 @@ if TYPE_CHECKING:
 FAMILY = ("Administration, Patroni", "with Patroni's REST API, or inside the guests", "the opposite command is run")
 
 _QUORUM_TIMEOUT_S = 30.0
+_NUMBER, _SWITCH = "0|[1-9][0-9]{0,11}", "true|false"
+#: The values of each setting. Patroni accepts any key and any value, and ignores what it does not know.
+#: failsafe_mode is left out, because the judge must know it from the topology.
+_SETTINGS = {
+    **dict.fromkeys(("ttl", "loop_wait", "retry_timeout", "primary_start_timeout", "primary_stop_timeout"), _NUMBER),
+    **dict.fromkeys(("maximum_lag_on_failover", "maximum_lag_on_syncnode", "synchronous_node_count"), _NUMBER),
+    **dict.fromkeys(("synchronous_mode_strict", "check_timeline"), _SWITCH),
+    "synchronous_mode": f"{_SWITCH}|quorum",
+}
 
 
 @fault
@@ -71,6 +83,65 @@ class PatroniPaused(OnCluster):
 
     def confirm_healed(self, cluster: ClusterHandle) -> dict[str, Any]:
         return self._await_paused(cluster, False)
+
+
+@fault
+@dataclass(frozen=True)
+class PatroniSetting(OnCluster):
+    """Sets ``key`` to ``value`` in Patroni's dynamic configuration, and waits two of its loops. The judge keeps to the
+    topology's budget, guarantees and timeouts, so set much longer timeouts there.
+    """
+
+    key: Annotated[str, Choice(tuple(_SETTINGS)), "a setting"] = "maximum_lag_on_syncnode"
+    value: Annotated[str, Text("a whole number, true, false or quorum")] = "1000000"
+    name: ClassVar[str] = "patroni-setting"
+    not_in_chaos: ClassVar[str] = "it may switch off what the invariants rely on"
+    needs: ClassVar[tuple[str, ...]] = ("daemon patroni",)
+    samples: ClassVar[tuple[str, ...]] = ("",)
+    inject_steps: ClassVar[tuple[StepText, ...]] = (StepText("Patroni's setting <key> is changed to <value>"),)
+    heal_steps: ClassVar[tuple[StepText, ...]] = (StepText("Patroni's setting <key> is changed back"),)
+
+    def incompatibility(self, topology: Topology) -> str | None:
+        if re.fullmatch(pattern := _SETTINGS[self.key], self.value):
+            return None
+        return f"{self.key} takes {'a whole number' if pattern == _NUMBER else pattern}, not {self.value!r}"
+
+    def claims(self, topology: Topology) -> frozenset[Claim]:
+        return frozenset({Claim(f"Patroni's setting {self.key}")})
+
+    def impact(self, topology: Topology) -> Impact:
+        return Impact()
+
+    @property
+    def _parsed(self) -> object:
+        return self.value if self.value == "quorum" else json.loads(self.value)
+
+    def _await(self, cluster: ClusterHandle, value: object) -> dict[str, Any]:
+        stack = cast(HasDynamicSettings, cluster.stack)
+        wait_until_shown(cluster, lambda: stack.setting(self.key) == value, 20, f"Patroni to show {self.key}={value}")
+        cluster.clock.sleep(2 * getattr(cluster.topology.stack, "loop_wait"))  # noqa: B009  (only Patroni has it)
+        return {self.key: value}
+
+    def inject(self, cluster: ClusterHandle) -> None:
+        stack = cast(HasDynamicSettings, cluster.stack)
+        if stack.original_setting(self.key) == self._parsed:
+            raise FaultError(f"{self.key} is {self.value} already")
+        stack.change_setting(self.key, self._parsed)
+
+    def confirm(self, cluster: ClusterHandle, since_ns: int) -> dict[str, Any]:
+        return self._await(cluster, self._parsed)
+
+    def heal(self, cluster: ClusterHandle) -> None:
+        stack = cast(HasDynamicSettings, cluster.stack)
+
+        def is_accepted() -> bool:
+            stack.change_setting(self.key, stack.original_setting(self.key))
+            return True
+
+        wait_until_shown(cluster, is_accepted, cluster.topology.form_deadline, f"Patroni to accept the old {self.key}")
+
+    def confirm_healed(self, cluster: ClusterHandle) -> dict[str, Any]:
+        return self._await(cluster, cast(HasDynamicSettings, cluster.stack).original_setting(self.key))
 
 
 @fault

@@ -35,14 +35,14 @@ _NOT_RUNNING, _EXIT_TIMEOUT_S = 3, 3.0
 class _NamedFault(GuestFault):
     """Base class of faults that signal the processes ``named``. A file on the node keeps their pids."""
 
-    named: Annotated[str, Text(), "the name of a process or the start of its command line, or the name of a unit"]
+    named: Annotated[str, Text(), "a process's name, the start of its command line (* is any text), or a unit"]
     kind: Annotated[str, Choice(("process", "unit")), "what is named"] = "process"
     not_in_chaos: ClassVar[str] = "only a scenario knows which process matters"
     samples: ClassVar[tuple[str, ...]] = ("node={active} named=iscsid ?iscsi",)
 
     def __post_init__(self) -> None:
-        if not self.named.strip():
-            raise ValueError("named: is empty")
+        if not self.named.partition("*")[0].strip():
+            raise ValueError("named: is empty, or starts with *")
 
     def impact(self, topology: Topology) -> Impact:
         return Impact(disturbed=frozenset(topology.services)) | common_impacts.may_be_fenced(topology, self.node)
@@ -58,7 +58,7 @@ class _NamedFault(GuestFault):
             unit = self.named if self.named.endswith(".service") else f"{self.named}.service"
             pattern = shlex.quote(f"/{_escaped(unit)}(/|$)")
             return f"grep -lsE -e {pattern} /proc/[0-9]*/cgroup | cut -d/ -f3"
-        start = shlex.quote(f"^([^ ]*/)?{_escaped(self.named)}( |:|$)")
+        start = shlex.quote(f"^([^ ]*/)?{'.*'.join(map(_escaped, self.named.split('*')))}( |:|$)")
         by_name = f"pgrep -x -- {shlex.quote(_escaped(self.named))} || "
         return (by_name if len(self.named.encode()) <= _MAX_NAME_BYTES else "") + f"pgrep -f -- {start}"
 

@@ -9,14 +9,14 @@ from collections.abc import Iterator
 from xml.etree import ElementTree as ET
 
 from fenceline.model.addressing import bmc_address, hypervisor_address, pdu_address
-from fenceline.model.fencing import BMC_USER, IPMI, SBD, SCSI, VIRSH
+from fenceline.model.fencing import BMC_USER, IPMI, SBD, SBD_RESOURCE, SCSI, VIRSH
 from fenceline.model.storage import reserved_disks, scsi_storage_kind
 from fenceline.model.topology import Topology
 from fenceline.model.units import format_duration
 from fenceline.stacks.pacemaker import sbd
 from fenceline.stacks.pacemaker.elements import add_attributes, add_location, add_operation
 
-_SBD_DEVICE, _SCSI_DEVICE = "fence-sbd", "fence-scsi"
+_SBD_DEVICE, _SCSI_DEVICE = SBD_RESOURCE, "fence-scsi"
 _PDU_STATUS_TIMEOUT_S = 60.0
 #: Larger clusters do not probe per-node fence devices. Each device would be probed on each member, and each result
 #: written to every member's CIB: 32 members had not finished after 22 minutes. Only the cluster can start a fence

@@ -2,13 +2,15 @@
 
 from __future__ import annotations
 
+import json
 from dataclasses import replace
+from functools import cached_property
 from typing import cast
 
-from fenceline.core.errors import ClusterError, CommandIgnored, MachineError, Timeout
+from fenceline.core.errors import ClusterError, CommandIgnored, MachineError, Timeout, UnreadableOutput
 from fenceline.guest.seed import SeedDisk
 from fenceline.stacks.patroni import config, status, watchdog
-from fenceline.stacks.patroni.settings import LOG, PatroniSettings
+from fenceline.stacks.patroni.settings import API, CURL, LOG, PatroniSettings
 from fenceline.stacks.replicating import MemberStatus, ReplicatingStack
 
 _CURL_HTTP_ERROR = 22  # curl(1): the server answered with a status of 400 or above
@@ -46,6 +48,26 @@ class PatroniStack(ReplicatingStack):
 
     def pause(self, on: bool) -> None:
         self.command(config.api_command("/config", {"pause": on or None}, "PATCH"))
+
+    @cached_property
+    def _originals(self) -> dict[str, object]:
+        return {}
+
+    def setting(self, key: str) -> object:
+        text = self.command([*CURL.split(), "-fsSm", "5", f"{API}/config"])
+        try:
+            return json.loads(text).get(key)
+        except (ValueError, AttributeError) as error:
+            raise UnreadableOutput(f"cannot parse Patroni's configuration: {error}", text[:500]) from error
+
+    def original_setting(self, key: str) -> object:
+        if key not in self._originals:
+            self._originals[key] = self.setting(key)
+        return self._originals[key]
+
+    def change_setting(self, key: str, value: object) -> None:
+        self.original_setting(key)
+        self.command(config.api_command("/config", {key: value}, "PATCH"))
 
     def _status(self, node: str, within: float) -> MemberStatus:
         settings = cast(PatroniSettings, self.topology.stack)
