@@ -303,6 +303,14 @@ def test_a_poison_pill_written_before_the_first_fault_has_no_cause():
     assert result.verdict is FAIL, result.reason
 
 
+@pytest.mark.parametrize(("written", "verdict"), [(2, PASS), (4, FAIL)])
+def test_a_write_to_sbd_before_the_first_dc_is_no_poison_pill(written, verdict):
+    two = topology().model_copy(update={"fencing": Fencing(method="sbd", sbd=Sbd(luns=("pill",)))})
+    log = Log(two).baseline().write(written, A, lun="pill").add(3, "log", A, "dc.elected", program="", line="")
+    log.ready(5).fault(6, "clock-step", B, impact=Impact())
+    assert log.off(7, B, "sysrq").end(60).check(HEALTHY).verdict is verdict
+
+
 @pytest.mark.parametrize(
     ("case", "build", "verdict"),
     [

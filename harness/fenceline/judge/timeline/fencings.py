@@ -150,9 +150,14 @@ def _first_request(history: History, cut: PoweredOff) -> Event | None:
 
 
 def poison_pills(history: History, node: str, during: Span) -> list[DiskWrite]:
-    """Return the writes to an SBD device by nodes other than ``node``."""
+    """Return the writes to an SBD device by nodes other than ``node``.
+
+    When it starts, sbd clears its own slot. That is no pill: nobody is fenced before a new cluster has its first DC.
+    """
     luns = history.topology.fencing.required_sbd.luns
-    return [write for write in history.of(DiskWrite, during=during) if write.node != node and write.lun in luns]
+    elected_ns = first_ns(decision for decision in history.decisions if decision.kind == "dc.elected")
+    writes = history.of(DiskWrite, during=during & Span(elected_ns) if elected_ns < history.ready_ns else during)
+    return [write for write in writes if write.node != node and write.lun in luns]
 
 
 def fencing_outcome(history: History, node: str, during: Span) -> tuple[bool, str]:
