@@ -85,3 +85,25 @@ Feature: A Pacemaker cluster across two sites
     Then all nodes are online within 400 seconds
     When "ledger" is moved to the active node
     Then "ledger" answers within 120 seconds
+
+  @known_bad
+  Scenario: With IPMI alone, a cut link freezes both data centres
+    Given the topology "ledger-stretched" is up and "ledger" is answering, with
+      """
+      fencing: {method: ipmi, sbd: null}
+      """
+    And the invariant "failover budget" is expected to be violated
+    And the invariant "lost member is fenced" may also be violated
+    When the link between site A and site B is cut
+    Then the invariant "failover budget" is violated within 80 seconds
+    When the link between site A and site B is restored
+
+  @known_bad
+  Scenario: A synchronous replica behind a slow link holds every write up
+    Given the topology "ledger-stretched" is up and "ledger" is answering, with
+      """
+      services: {ledger: {failover_budget: 10s}}
+      """
+    And the invariant "failover budget" is expected to be violated
+    When the link between site A and site B gets 700 ms latency
+    Then the invariant "failover budget" is violated within 60 seconds

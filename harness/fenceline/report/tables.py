@@ -92,7 +92,7 @@ def site_texts(judgement: Judgement) -> list[str]:
         text += f" ± {each['plus_minus']:.2f} s{scale}"
         if each["cut_off_s"]:
             text += f", in {each['cut_off_s']:.2f} s of which the site was cut off"
-        subject = f"for the clients in site {each['site']}, {each['service']}"
+        subject = f"for the reading clients in site {each['site']}, {each['service']}"
         texts.append(f"{subject} {text if each['seconds'] else 'had no outage'}")
     return texts
 

@@ -66,7 +66,7 @@ def test_a_slow_link_excuses_nothing():
 def test_each_site_has_its_whole_downtime_in_the_report():
     log = probed("site-isolated", {"B": (10, 30), "C": (10, 12)}, healed=29, site="B")
     first, second, third = site_texts(judge(log.events, log.topology))
-    assert first == "for the clients in site A, web had no outage"
+    assert first == "for the reading clients in site A, web had no outage"
     assert "site B, web was down for 20.25 s" in second and "in 19.00 s of which the site was cut off" in second
     assert "site C, web was down for 2.25 s" in third
 

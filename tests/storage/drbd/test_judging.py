@@ -210,6 +210,14 @@ def test_protocol_a_may_lose_the_latest_records():
     ]
 
 
+def test_protocol_a_between_sites_misses_an_rpo_of_zero():
+    run_log = failed_over("A")
+    nodes = {name: node.model_copy(update={"site": name}) for name, node in run_log.topology.nodes.items()}
+    run_log.topology = run_log.topology.model_copy(update={"nodes": nodes})
+    result = result_of(run_log)
+    assert result.verdict is Verdict.FAIL and "may lose only its rpo" in result.reason
+
+
 def test_the_reason_says_that_nothing_was_lost():
     assert "10 acknowledged records are there" in result_of(failed_over("A", kept=10)).reason
 

@@ -15,7 +15,7 @@ ASYNCHRONOUS_REPLICATION = Exemption(
     "DRBD's protocol A may lose what a primary acknowledged just before its power was cut. Protocol B may do so if the "
     "peer lost power too.",
     "The lost writes are the last ones before a power cut, within DRBD's `timeout` plus one second, without a gap. "
-    "The peer was promoted next.",
+    "The peer was promoted next. The topology has no sites.",
 )
 #: The tolerance for timestamps, added to DRBD's timeout, after which a primary knows that its peer is behind.
 _SLACK_NS = SECOND
@@ -27,6 +27,8 @@ def allowed_loss(
     """Return the exemptions for the ``lost`` writes out of all ``acknowledged`` ones, or else why there are none."""
     if drbd.protocol == "C":
         return [], "protocol C may lose none"
+    if history.topology.sites:  # a service that has an rpo is judged by that
+        return [], f"protocol {drbd.protocol} is asynchronous, and a service across sites may lose only its rpo"
     uses, window_ns, lost_ids = [], to_ns(drbd.timeout) + _SLACK_NS, {write.id for write in lost}
     for node in dict.fromkeys(str(write.sender) for write in lost):
         times_ns = [write.t_ns for write in lost if str(write.sender) == node]
