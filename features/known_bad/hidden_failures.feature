@@ -245,3 +245,20 @@ Feature: Failures that the failover budget does not reveal
     And "web" relocates to the standby within 45 seconds
     And the active node rejoins within 60 seconds
     And "web" stays on the standby for 10 seconds
+
+  @known_bad @storage
+  Scenario: A page from the cache hides an aborted file system
+    Given the topology "web-iscsi" is up and "web" is answering, with
+      """
+      form_deadline: 60s
+      services:
+        web:
+          group:
+            - {kind: filesystem, lun: www, mountpoint: /srv/www}
+            - {kind: vip, address: 192.168.98.244}
+            - {kind: daemon, name: nginx}
+      """
+    And the invariant "recovery" is expected to be violated
+    When the disk behind the LUN "www" fails
+    And the command "touch /srv/www/new; sync; true" is run on the active node
+    And 10 seconds pass

@@ -32,3 +32,21 @@ Feature: Name servers, and networks that come up late
       | network   |
       | service   |
       | heartbeat |
+
+  @known_bad
+  Scenario: A member without its service network cannot take over
+    Given the topology "web-iscsi" is up and "web" is answering, with
+      """
+      services:
+        web:
+          group:
+            - {kind: filesystem, lun: www, mountpoint: /srv/www}
+            - {kind: vip, address: 192.168.98.244}
+            - {kind: daemon, name: nginx}
+      """
+    And the invariant "failover budget" is expected to be violated
+    And the invariant "standby takes over" may also be violated
+    When the standby is reset, and its service network comes up 90 seconds late
+    Then the standby rejoins within 90 seconds
+    When the power of the active node is cut
+    Then the invariant "failover budget" is violated within 45 seconds

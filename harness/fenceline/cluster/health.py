@@ -54,10 +54,35 @@ def health_problems(cluster: ClusterHandle) -> list[str]:
         problems += cluster.register_clients.problems()
     try:
         # last, because they run commands on the members
+        problems = problems or _file_system_problems(cluster)
         problems = problems or cluster.stack.redundancy_problems() or _failover_problems(cluster, state)
         return problems or (cluster.stack.fencing_problems(state) if _should_check_fencing(cluster) else [])
     except FencelineError as error:
         return [error.message]
+
+
+def _file_system_problems(cluster: ClusterHandle) -> list[str]:
+    """Return a problem for each mounted file system that an I/O error has aborted. Reads may still come from the cache.
+
+    It changes the time of the mount point, so it runs only after a fault, and never on someone else's machines.
+    It does so twice, because ext4 turns read-only at the first write, and reports that at the next.
+    """
+    topology = cluster.topology
+    if not topology.has_fabric or not any(map(is_event(FaultBegin), cluster.log.events())):
+        return []
+    filesystems = (each for service in topology.services.values() for each in service.filesystems)
+    folders = [
+        each.mountpoint
+        for each in filesystems
+        if topology.filesystem_type(each) in ("ext4", "xfs") and "ro" not in each.options.split(",")
+    ]
+    return [
+        f"{folder} takes no writes on {node}: {result.err.strip()[:200]}"
+        for node in topology.service_nodes
+        for folder in folders
+        if f"mount {folder}" in cluster.agents.holdings_of(node)
+        and not (result := cluster.session(node).run(["touch", "-c", folder, folder], within=20, check=False)).ok
+    ]
 
 
 def _should_check_fencing(cluster: ClusterHandle) -> bool:

@@ -3,10 +3,12 @@
 from __future__ import annotations
 
 from dataclasses import dataclass
+from functools import partial
 from typing import TYPE_CHECKING, Annotated, Any, ClassVar
 
 from fenceline.core.errors import FaultError
 from fenceline.faults.base import fault
+from fenceline.faults.claims import Claim
 from fenceline.faults.machine.restart import Reset
 from fenceline.faults.parameters import Network, Seconds
 from fenceline.faults.step_text import StepText
@@ -23,8 +25,10 @@ FAMILY = ("Node, late network", "by a file for its next boot, and a reset", "the
 @fault
 @dataclass(frozen=True)
 class LateNetwork(Reset):
-    """Resets ``node``. In that boot, its interface in ``network`` gets its link and its address ``seconds`` after the
-    units were started, as with spanning tree or DHCP. No unit waits for it, not even with ``network-online.target``.
+    """Resets ``node``. In that boot, its interface in ``network`` is brought up with its address ``seconds`` after
+    the units were started, as with DHCP. No unit waits for it, not even with ``network-online.target``. IPaddr2 with
+    the parameter ``nic`` brings it up by itself.
+    The cluster counts as recovered only after the healing, which waits for the network.
     """
 
     network: Network
@@ -41,6 +45,10 @@ class LateNetwork(Reset):
             return "Fenceline reaches the node through the management network: name another"
         return "a cloud image sets up its own networks" if topology.has_cloud_image(self.node) else None
 
+    def claims(self, topology: Topology) -> frozenset[Claim]:
+        """Add a claim that the boot does not end."""
+        return super().claims(topology) | {Claim(f"the start of {self.network} on {self.node}")}
+
     def inject(self, cluster: ClusterHandle) -> None:
         cluster.session(self.node).run(f"echo {self.seconds:g} >{late_network_file(self.network)} && sync", within=20)
         super().inject(cluster)
@@ -52,3 +60,9 @@ class LateNetwork(Reset):
         if cluster.fabric.answers_arp(self.node, self.network, 0.3):
             raise FaultError(f"not confirmed: {self.node} answers ARP on {self.network} as soon as it has booted")
         return evidence | {"arp": "no answer after the boot"}
+
+    def confirm_healed(self, cluster: ClusterHandle) -> dict[str, Any]:
+        evidence = super().confirm_healed(cluster)
+        is_up = partial(cluster.fabric.answers_arp, self.node, self.network, 1.0)
+        what = f"{self.node} to answer ARP on {self.network}"
+        return evidence | {"network_after_s": round(cluster.poll(is_up, self.seconds + 30, what, FaultError), 3)}
