@@ -23,6 +23,13 @@ def parse(node, streaming, is_synchronous=False, **members):
     return status.parse(node, text, is_synchronous)
 
 
+def test_a_synchronous_standby_that_cannot_be_promoted_is_awaited_only_if_another_could_be():
+    barred = member("sync_standby", nofailover=True)
+    problem = "the synchronous standby c may not be promoted"
+    assert parse("a", "bc", True, c=barred).redundancy_problems == (problem,)
+    assert parse("a", "bc", True, b=member(nosync=True), c=barred).redundancy_problems == ()
+
+
 def test_a_quorum_standby_is_synchronous():
     healthy = parse("a", "bc", True, b=member("quorum_standby"), c=member("quorum_standby"))
     assert (healthy.redundancy_problems, healthy.synchronous, healthy.ineligible) == ((), {"b", "c"}, {"a"})

@@ -40,12 +40,15 @@ def parse(node: str, text: str, is_synchronous: bool) -> MemberStatus:
         streaming = {row["application_name"] for row in local.get("replication", []) if row["state"] == "streaming"}
         problems = list(_replication_problems(node, members, leader, streaming)) if leader else []
         ineligible = {name for name, member in members.items() if _is_never_promoted(member.get("tags", {}))}
+        preferred = {name for name, member in members.items() if _is_preferred_standby(member.get("tags", {}))}
         online = frozenset(name for name, member in members.items() if _is_online(member))
     except (KeyError, ValueError, TypeError, AttributeError) as error:
         raise UnreadableOutput(f"{node}: cannot parse Patroni's status: {error!r}", text[:500]) from error
     synchronous = frozenset(name for name, member in members.items() if member.get("role") in _SYNCHRONOUS_ROLES)
     is_standby_cluster = any(member.get("role") == "standby_leader" for member in members.values())
     if is_synchronous and not is_standby_cluster:  # Patroni ignores the mode in a standby cluster
+        if synchronous and synchronous <= ineligible and preferred - {leader}:  # Patroni is about to choose again
+            problems.insert(0, f"the synchronous standby {min(synchronous)} may not be promoted")
         ineligible |= members.keys() - synchronous
         if not synchronous:
             problems.insert(0, "Patroni has no synchronous standby")
@@ -72,6 +75,11 @@ def _follows_archive(member: Mapping[str, Any]) -> bool:
     """Return whether ``member`` restores archived WAL by design, and not because it has failed to stream."""
     is_intended = member.get("role") == "standby_leader" or member.get("tags", {}).get("nostream")
     return bool(is_intended) and member.get("state") == _IN_ARCHIVE_RECOVERY
+
+
+def _is_preferred_standby(tags: Mapping[str, Any]) -> bool:
+    """Return whether Patroni takes such a member as synchronous standby in place of one with ``nofailover``."""
+    return not (_is_never_promoted(tags) or tags.get("nosync") or tags.get("replicatefrom") or tags.get("nostream"))
 
 
 def _is_never_promoted(tags: Mapping[str, Any]) -> bool:
