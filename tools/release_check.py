@@ -80,6 +80,8 @@ _HOST_CHECKS = {
     "declared services and real scripts": ".venv/bin/pytest release/test_provision.py -k 'not stand_in'",
     "every kind of probe on every driver": ".venv/bin/pytest release/test_probes.py",
     "clients, load and data": ".venv/bin/pytest release/test_clients.py",
+    "sites with provision and tune": ".venv/bin/pytest release/test_sites.py",
+    "sites in real time": "script/features features/sites --fenceline-all --driver=uml -m 'not known_bad'",
     "remedies for planted mistakes": ".venv/bin/pytest release/test_remedies.py",
     "tune on keepalived": ".venv/bin/pytest release/test_tune.py -k keepalived",
 }
