@@ -18,6 +18,8 @@ _VALUES = {
     "service": "web",
     "daemon": "corosync",
     "lun": "data",
+    "site": "A",
+    "named": "iscsid",
     "resource": "r0",
     "drbd": "r0",
     "unit": "pdu-a",
@@ -61,6 +63,8 @@ _NUMBER = "10"
 
 #: Values for the steps in which the general ones would be unrealistic, by a distinctive part of the step's text.
 _SPECIAL_VALUES = {
+    "between site": {"other": "B"},
+    "Patroni's setting": {"key": "ttl", "value": "30"},
     "relocates to": {"node": "the standby"},
     "is moved to": {"node": "the standby"},
     "answers for": {"node": "the standby"},

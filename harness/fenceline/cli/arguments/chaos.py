@@ -125,7 +125,7 @@ def _add_run(chaos: Commands) -> None:
         metavar="PROFILE",
         default="everything",
         help=(
-            "which faults to generate: a YAML file, or network, power, storage, fencing, load, time, admin, "
+            "which faults to generate: a YAML file, or network, power, storage, fencing, load, time, admin, sites, "
             "everything (default)"
         ),
     )
