@@ -39,3 +39,19 @@ Feature: A balancer in place of a floating address
     When the power of the primary is cut
     Then a replica is promoted within 45 seconds
     And no acknowledged record of "pgsql" is lost
+
+  @known_bad
+  Scenario: A probe that every member passes sends clients to the replicas
+    Given the topology "pgsql-patroni" is up and "pgsql" is answering, with
+      """
+      nodes: {lb: {role: balancer, memory: 256M}}
+      services:
+        pgsql:
+          balancer: {node: lb, probe_port: 8008, probe_path: /health}
+          group: [{kind: resource, daemon: postgresql-patroni}]
+          guarantees: {vip_reads: {max_staleness: null, monotonic: false, linearizable: false}}
+          failover_budget: 10s
+      """
+    And the invariant "failover budget" is expected to be violated
+    And the invariant "recovery" may also be violated
+    When 40 seconds pass

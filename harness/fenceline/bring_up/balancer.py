@@ -16,6 +16,9 @@ global
     max-spread-checks 1
 defaults
     mode tcp
+    # With round robin, a periodic client would always reach the same node, and miss a broken one.
+    balance hash src_port
+    hash-type map-based crc32 avalanche
     retries 0
     timeout connect 10s
     timeout client 4m
