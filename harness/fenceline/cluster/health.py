@@ -77,7 +77,7 @@ def _file_system_problems(cluster: ClusterHandle) -> list[str]:
         if topology.filesystem_type(each) in ("ext4", "xfs") and "ro" not in each.options.split(",")
     ]
     return [
-        f"{folder} takes no writes on {node}: {result.err.strip()[:200]}"
+        f"{folder} takes no writes on {node}: {result.err.rpartition(': ')[2].strip()[:200]}"
         for node in topology.service_nodes
         for folder in folders
         if f"mount {folder}" in cluster.agents.holdings_of(node)

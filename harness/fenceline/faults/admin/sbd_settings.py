@@ -7,11 +7,12 @@ from dataclasses import dataclass
 from typing import TYPE_CHECKING, Annotated, Any, ClassVar
 
 from fenceline.faults.admin.cluster_software import SoftwareStop
-from fenceline.faults.base import OnCluster, fault, wait_until_shown
+from fenceline.faults.base import OnCluster, fault, wait_for_reaction, wait_until_shown
 from fenceline.faults.claims import Claim
 from fenceline.faults.parameters import Count, Lun
 from fenceline.faults.step_text import StepText
 from fenceline.impacts import common_impacts
+from fenceline.judge.timeline.resources import serves_clients
 from fenceline.model.fencing import SBD, SBD_RESOURCE
 from fenceline.model.impact import Impact
 from fenceline.model.storage import scsi_storage_kind
@@ -52,11 +53,24 @@ def _disks(topology: Topology, without: str = "") -> list[str]:
     return [scsi_storage_kind().device(topology, lun) for lun in _luns(topology) if lun != without]
 
 
+def _await_services(cluster: ClusterHandle) -> None:
+    """Give the cluster time to have all members and to answer, as an administrator does before the next restart."""
+    topology = cluster.topology
+
+    def is_whole() -> bool:
+        members = {member.name for member in cluster.stack.state().members if member.online and not member.pending}
+        probed = (name for name, service in topology.services.items() if serves_clients(service))
+        return members.issuperset(topology.cluster_nodes) and all(map(cluster.services.is_answering, probed))
+
+    wait_for_reaction(cluster, is_whole, topology.form_deadline)
+
+
 def _restart_with(cluster: ClusterHandle, key: str, value: str) -> None:
     """Give each member the setting. Its restart is a fault of its own, so that the judge knows who is away when."""
     line = shlex.quote(f'{key}="{value}"')
     command = f"sed -i '/^{key}=/d' {_SETTINGS} && echo {line} >>{_SETTINGS} && sync"
     for node in cluster.topology.cluster_nodes:
+        _await_services(cluster)
         cluster.session(node).run(command, within=20)
         cluster.faults.heal(cluster.faults.inject(SoftwareStop((node,))))
 
