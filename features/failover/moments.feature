@@ -10,3 +10,15 @@ Feature: A second fault during a failover
     Then the active node is fenced within 20 seconds
     And "web" relocates to the standby within 30 seconds
     And the file system was never mounted on two nodes
+
+  Scenario Outline: A replica's Patroni hangs just as the other replica is promoted
+    Given the topology "pgsql-patroni" is up and "pgsql" is answering
+    And 0 ms after <moment>: the daemon "patroni" hangs on the replica
+    When a switchover of "pgsql" to the synchronous standby is requested
+    Then the synchronous standby is promoted within 45 seconds
+    When all scheduled steps have run within 5 seconds
+
+    Examples:
+      | moment                                                 |
+      | the synchronous standby is promoted                    |
+      | the synchronous standby logs "promoted self to leader" |

@@ -103,6 +103,7 @@ def test_every_anchor_matches_an_event_of_one_node():
         "NODE loses quorum": Event(1, "agent", "rs-01", "quorum", {"quorate": False}),
         "NODE boots": Event(1, "agent", "rs-01", "agent.start", {}),
         "NODE is promoted": Event(1, "agent", "rs-01", "drbd.role", {"resource": "r0", "role": "Primary"}),
+        'NODE logs "TEXT"': Event(1, "patroni", "rs-01", "log", {"line": "some TEXT here"}),
         "the replica is N blocks behind": Event(1, "agent", "rs-01", "drbd.oos", {"resource": "r0", "kib": 40}),
     }
     assert set(events) == set(ANCHOR_EVENTS)
@@ -110,6 +111,26 @@ def test_every_anchor_matches_an_event_of_one_node():
         assert anchor_predicate(words.replace("NODE", "rs-01").replace(" N ", " 10 "), str)(event)
         if "NODE" in words:
             assert not anchor_predicate(words.replace("NODE", "rs-02"), str)(event)
+
+
+@pytest.mark.parametrize(
+    ("kind", "data", "is_promotion"),
+    [
+        ("leader", {"present": True}, True),
+        ("leader", {"present": False}, False),
+        ("register.result", {"action": "write", "result": "ok"}, True),
+        ("register.result", {"action": "write", "result": "failed"}, False),
+        ("register.result", {"action": "read", "result": "ok"}, False),
+    ],
+)
+def test_a_database_and_a_leader_are_promoted_too(kind, data, is_promotion):
+    operation = {"service": "db", "client": 1, "key": 1, "value": 1, "sent_ns": 0} if "action" in data else {}
+    assert anchor_predicate("b is promoted", str)(Event(1, "client", "b", kind, data | operation)) is is_promotion
+
+
+def test_the_text_of_a_log_line_is_no_pattern():
+    line = Event(1, "patroni", "b", "log", {"line": "promoted self"})
+    assert anchor_predicate('b logs "ted self"', str)(line) and not anchor_predicate('b logs "p.*f"', str)(line)
 
 
 def test_a_replica_that_is_not_far_enough_behind():

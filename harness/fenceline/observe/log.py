@@ -59,6 +59,8 @@ class EventLog:
     def __init__(self, path: Path | None = None, clock: Clock = HOST_CLOCK) -> None:
         self.clock = clock
         self.listeners: list[Listener] = []
+        #: These get the lines of the nodes' own logs, which are no part of this log.
+        self.line_listeners: list[Listener] = []
         self.path: Path | None = None
         #: Where the nodes' own logs go during this segment. They are discarded while this is None.
         self.node_logs: NodeLogSink | None = None

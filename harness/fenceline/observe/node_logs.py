@@ -129,6 +129,8 @@ class NodeLogs:
                 logged = partial(LoggedLine, source=line.source, node=node, level=line.level, tag=tag, t_ns=t_ns)
                 raw = self.lines.add(logged(line=line.message))
                 self._saved.add(raw if message == line.message else logged(line=message))
+            for listener in list(self._events.line_listeners):
+                listener(raw)
             if category == "decision":
                 self._record_decisions(node, line.source, line.message, t_ns)
 

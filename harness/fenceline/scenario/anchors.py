@@ -20,9 +20,13 @@ from fenceline.model.event import (
     AnchorFired,
     DeviceRequest,
     DrbdBacklog,
+    DrbdRole,
     Event,
     FaultBegin,
     FaultUnconfirmed,
+    Leader,
+    LoggedLine,
+    RegisterResult,
     is_event,
     is_fencing,
 )
@@ -44,8 +48,22 @@ def _fencing_requested(node: str | None) -> Predicate:
     )
 
 
-#: The text of each anchor event, and a function that makes its predicate from a node (None: any node) or a count.
-ANCHOR_EVENTS: dict[str, Callable[[str | None], Predicate]] = {
+def _promoted(node: str | None) -> Predicate:
+    """Match DRBD's promotion, a member that begins to lead, and a write that the node's database has taken."""
+    signs = (
+        is_event(DrbdRole, node, role="Primary"),
+        is_event(Leader, node, present=True),
+        is_event(RegisterResult, node, action="write", result="ok"),
+    )
+    return lambda event: any(is_sign(event) for is_sign in signs)
+
+
+def _logs(node: str, text: str) -> Predicate:
+    return lambda event: isinstance(event, LoggedLine) and event.node == node and text in event.line
+
+
+#: The text of each anchor event, and a function that makes its predicate from the values of its placeholders.
+ANCHOR_EVENTS: dict[str, Callable[..., Predicate]] = {
     "fencing starts": _fencing_requested,
     "NODE is about to be fenced": _fencing_requested,
     "NODE has been fenced": lambda node: lambda event: is_fencing(event) and node in (None, event.node),
@@ -55,7 +73,8 @@ ANCHOR_EVENTS: dict[str, Callable[[str | None], Predicate]] = {
     "NODE has the VIP": _event_of_kind("address", present=True),
     "NODE loses quorum": _event_of_kind("quorum", quorate=False),
     "NODE boots": _event_of_kind("agent.start"),
-    "NODE is promoted": _event_of_kind("drbd.role", role="Primary"),
+    "NODE is promoted": _promoted,
+    'NODE logs "TEXT"': _logs,
     "the replica is N blocks behind": lambda count: replica_behind(int(count or 0)),
 }
 
@@ -73,10 +92,10 @@ def anchor_predicate(text: str, node_of: Callable[[str], str]) -> Predicate:
     """
     for pattern, predicate in ANCHOR_EVENTS.items():
         regex = re.escape(pattern).replace("NODE", "(?P<node>.+?)").replace(r"\ N\ ", r"\ (?P<count>\d+)\ ")
-        match = re.fullmatch(regex, text)
+        match = re.fullmatch(regex.replace("TEXT", "(?P<text>.+)"), text)
         if match:
-            groups = match.groupdict()
-            return predicate(node_of(groups["node"]) if "node" in groups else groups.get("count"))
+            values = [node_of(value) if name == "node" else value for name, value in match.groupdict().items()]
+            return predicate(*(values or [None]))
     raise FaultError(f"{text!r} is not an event that a step can wait for; there are {', '.join(ANCHOR_EVENTS)}")
 
 
@@ -93,6 +112,7 @@ class AnchoredAction:
         self._is_disarmed = False
         self.problem: str | None = None
         log.listeners.append(self._listen)
+        log.line_listeners.append(self._listen)
 
     def _listen(self, event: Event) -> None:
         if event.t_ns < self._armed_ns or not self._predicate(event):
@@ -150,8 +170,9 @@ class AnchoredAction:
         """
         with self._lock:
             self._is_disarmed = True
-        if self._listen in self._log.listeners:
-            self._log.listeners.remove(self._listen)
+        for listeners in (self._log.listeners, self._log.line_listeners):
+            if self._listen in listeners:
+                listeners.remove(self._listen)
         try:
             self.wait(within if self._thread is not None else 0.0)
         except FaultError as error:
