@@ -1,10 +1,11 @@
 """Measure how many defects that upstream has fixed are found by chaos that knows nothing of them.
 
-    .venv/bin/python -m benchmarks.recall [PLAN ...] [-o DIR]
+    .venv/bin/python -m benchmarks.recall [PLAN ...] [--search] [-o DIR]
 
 ``defects.yaml`` lists the defects. Each names a plan in this folder, whose topology has the defect's feature. A plan
 runs on one core until its ``time`` is used up as CPU time, so that a busy host changes nothing, or until all its
-defects are found. Pass the same DIR to resume.
+defects are found. With ``--search``, the systematic search takes the place of random chaos, and uses all the time.
+Pass the same DIR to resume.
 
 ``DIR/PLAN/result.json`` lists the *candidates*: the episodes whose logs have a defect's lines. A defect is found
 only if such an episode failed because of it, so read the run, or replay it on the fixed package.
@@ -32,6 +33,7 @@ from fenceline.chaos.campaign import Campaign
 from fenceline.chaos.campaign_store import CampaignStore
 from fenceline.chaos.plan import Plan, load_plan
 from fenceline.chaos.schedule import Schedule
+from fenceline.chaos.search.campaign import SearchCampaign, searches_of
 from fenceline.chaos.workers.pool import WorkerPool
 from fenceline.chaos.workers.process import worker_command
 from fenceline.cli.commands.chaos import reap_dead
@@ -112,7 +114,15 @@ def result_of(store: CampaignStore, defects: dict[str, dict[str, Any]]) -> dict[
     return {"cpu_minutes": round(store.elapsed_s / 60, 1), "verdicts": verdicts, "candidates": candidates}
 
 
-def run(name: str, folder: Path, defects: dict[str, dict[str, Any]]) -> None:
+@dataclass
+class KeptSearch(SearchCampaign):
+    """A search that keeps the logs of all its episodes."""
+
+    def _needs_full_folder(self, number: int) -> bool:
+        return True
+
+
+def run(name: str, folder: Path, defects: dict[str, dict[str, Any]], is_search: bool = False) -> None:
     """Run or resume the plan ``name``, and record its results, also after Ctrl-C."""
     plan = load_plan(_HERE / f"{name}.yaml")
     commit = subprocess.check_output(
@@ -122,10 +132,13 @@ def run(name: str, folder: Path, defects: dict[str, dict[str, Any]]) -> None:
     with contextlib.closing(CampaignStore(folder, plan)) as store, cpu_clock() as clock:
         workers = WorkerPool(worker_command(plan.driver, folder / "history.sqlite"), 1)
         generator_for = generators(plan, current_project())
+        arguments = folder, plan, store, workers, generator_for, reap_dead, log_progress, clock
         try:
-            RandomCampaign(
-                folder, plan, store, workers, generator_for, reap_dead, log_progress, clock, defects=defects
-            ).run()
+            if is_search:
+                history = folder / "history.sqlite"
+                KeptSearch(*arguments, searches=searches_of(plan, generator_for, history), history=history).run()
+            else:
+                RandomCampaign(*arguments, defects=defects).run()
         finally:
             result = {"generator": commit.strip()} | result_of(store, defects)
             (folder / "result.json").write_text(json.dumps(result, indent=1, sort_keys=True) + "\n")
@@ -137,10 +150,12 @@ def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("plans", nargs="*", metavar="PLAN", help="the name of a plan (default: all)")
     parser.add_argument("-o", "--output", type=Path, default=Path("reports/recall"), metavar="DIR")
+    parser.add_argument("--search", action="store_true", help="search systematically, and not at random")
     args = parser.parse_args()
     interrupt_on_termination()
     for name in args.plans or dict.fromkeys(defect["plan"] for defect in defects.values()):
-        run(name, args.output.absolute() / name, {key: each for key, each in defects.items() if each["plan"] == name})
+        own = {key: each for key, each in defects.items() if each["plan"] == name}
+        run(name, args.output.absolute() / (f"{name}-search" if args.search else name), own, args.search)
 
 
 if __name__ == "__main__":

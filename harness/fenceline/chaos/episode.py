@@ -310,6 +310,7 @@ def outcome_of(judgement: Judgement, context: ScenarioContext) -> Outcome:
         availability=availability_of(judgement),
         reaction=first_reaction(history) if history else None,
         starved_s=_starved_s(history) if history else 0.0,
+        settled_s=settled_s(events),
         redundancy=redundancy_duration(judgement),
         seconds=float(judgement.figures.get("seconds", 0.0)),
         harness_error="; ".join(
@@ -320,6 +321,13 @@ def outcome_of(judgement: Judgement, context: ScenarioContext) -> Outcome:
 
 def _starved_s(history: History) -> float:
     return max(longest_starvation_s(history, node, Span(0, history.end_ns)) for node in history.topology.cluster_nodes)
+
+
+def settled_s(events: Sequence[Event]) -> float:
+    """Return the seconds from the last action among ``events`` to the healing, or 0 if either is missing."""
+    since_ns = max((action.t_ns for action in events_of(EpisodeAction, events)), default=math.inf)
+    healing_ns = min((event.t_ns for event in events if isinstance(event, CoreHealing | Healing)), default=0)
+    return round(max(healing_ns - since_ns, 0) / 1e9, 3)
 
 
 def last_failover(incidents: Sequence[Incident], events: Sequence[Event]) -> Failover | None:

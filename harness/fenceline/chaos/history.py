@@ -11,11 +11,12 @@ import json
 import sqlite3
 from collections import Counter
 from collections.abc import Iterator
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from dataclasses import dataclass, replace
 from pathlib import Path
+from typing import Annotated
 
-from pydantic import TypeAdapter
+from pydantic import Field, TypeAdapter, ValidationError
 
 from fenceline.chaos.findings.finding import Finding
 from fenceline.chaos.outcome import Outcome
@@ -35,6 +36,8 @@ CREATE TABLE IF NOT EXISTS chaos_injection (
     state TEXT NOT NULL, fault TEXT NOT NULL, role TEXT NOT NULL, beside TEXT NOT NULL);
 CREATE INDEX IF NOT EXISTS chaos_injection_what ON chaos_injection (state, fault, role);
 CREATE TABLE IF NOT EXISTS chaos_finding (id TEXT PRIMARY KEY, record TEXT NOT NULL);
+CREATE TABLE IF NOT EXISTS chaos_search (
+    topology_key TEXT NOT NULL, name TEXT NOT NULL, result TEXT NOT NULL, PRIMARY KEY (topology_key, name));
 """
 
 
@@ -54,7 +57,18 @@ class KnownFinding:
     fixed: str = ""
 
 
-_KNOWN_FINDING = TypeAdapter(KnownFinding)
+@dataclass(frozen=True)
+class SearchResult:
+    """What a case of the systematic search has shown. The cluster had settled in ``state`` after ``settled_s``."""
+
+    took_effect: bool
+    failed: bool
+    has_reacted: bool
+    settled_s: Annotated[float, Field(ge=0, le=1e9)]
+    state: str
+
+
+_KNOWN_FINDING, _SEARCH_RESULT = TypeAdapter(KnownFinding), TypeAdapter(SearchResult)
 
 
 def _parse_record(record: str) -> KnownFinding:
@@ -116,6 +130,21 @@ class ChaosHistory:
         if known.reproducer and masked(fields := schedule_fields(known.reproducer)) == fields:
             record["reproducer"] = fields
         self._db.execute("INSERT OR REPLACE INTO chaos_finding VALUES (?, ?)", (known.finding.id, json.dumps(record)))
+
+    def search_results(self, topology_key: str) -> dict[str, SearchResult]:
+        """Return the results of the search on a topology by the names of their cases, without damaged ones."""
+        results = {}
+        for name, text in self._db.execute(
+            "SELECT name, result FROM chaos_search WHERE topology_key = ?", (topology_key,)
+        ):
+            with suppress(ValidationError):
+                results[name] = _SEARCH_RESULT.validate_json(text)
+        return results
+
+    def record_search(self, topology_key: str, name: str, result: SearchResult) -> None:
+        """Add or replace the result of the search's case ``name``."""
+        text = _SEARCH_RESULT.dump_json(result).decode()
+        self._db.execute("INSERT OR REPLACE INTO chaos_search VALUES (?, ?, ?)", (topology_key, name, text))
 
     def coverage_counts(self, topology: str | None = None) -> Counter[tuple[str, str, str]]:
         """Return how often each (state, fault, role) occurred, on ``topology`` or on any."""

@@ -69,6 +69,7 @@ class Outcome:
         full_folder: The episode's folder on the worker's host, if a write to it found no space.
         counted_s: The part of each of ``failovers`` that counts against the budget. Earlier releases recorded none.
         availability: For how long availability was not judged, if that is known.
+        settled_s: The time from the last action until the cluster had settled, and the healing began.
     """
 
     verdict: Verdict
@@ -89,6 +90,7 @@ class Outcome:
     starved_s: _Seconds = 0.0
     counted_s: tuple[_Seconds, ...] = ()
     availability: Availability | None = None
+    settled_s: Annotated[_Seconds, Field(ge=0)] = 0.0
 
     @property
     def result_text(self) -> str:

@@ -129,11 +129,19 @@ class ScheduleGenerator:
         if "hardware" not in topology.model_fields_set and RandomStream(boot_seed, "hardware").happens(0.5):
             hardware = {"hardware": "virtual-machine"}
             topology, changes = topology.model_copy(update=hardware), (changes or {}) | hardware
+        return self._variant(topology, changes).generate(seed, length_s, driver).booted_with(boot_seed)
+
+    @property
+    def variants(self) -> list[ScheduleGenerator]:
+        """A generator for each variation of the topology."""
+        return [self._variant(*variation) for variation in self._variations]
+
+    def _variant(self, topology: Topology, changes: dict[str, Any] | None) -> ScheduleGenerator:
         if (key := str(changes)) not in self._generators:
             self._generators[key] = ScheduleGenerator(
                 topology, self.profile, self.service, self.title, changes, self.topology_name
             )
-        return self._generators[key].generate(seed, length_s, driver).booted_with(boot_seed)
+        return self._generators[key]
 
     def generate(self, seed: int, length_s: float, driver: str = "auto") -> Schedule:
         """Return a schedule of ``length_s`` seconds."""
@@ -167,7 +175,7 @@ class ScheduleGenerator:
             if all(map(self._is_allowed, faults)):
                 actions = tuple(self._basic_action(fault, step) for step, fault in enumerate(faults))
                 *earlier, last = (self.footprint(action, math.inf) for action in actions)
-                if self._is_compatible(last, earlier) and actions not in scenarios.values():
+                if self.is_compatible(last, earlier) and actions not in scenarios.values():
                     scenarios[number] = actions
         return scenarios
 
@@ -195,7 +203,7 @@ class ScheduleGenerator:
         while now_s < length_s:
             for _ in range(_MAX_ATTEMPTS):
                 candidate = self._candidate(stream, stream.choice(swarm), not actions, moments, now_s, length_s)
-                if candidate is not None and self._is_compatible(candidate[1], footprints):
+                if candidate is not None and self.is_compatible(candidate[1], footprints):
                     actions.append(candidate[0])
                     footprints.append(candidate[1])
                     if candidate[0].at is not None:
@@ -297,6 +305,10 @@ class ScheduleGenerator:
             if fault and any(map(self._is_allowed, alternatives(fault, self.topology)))
         ]
 
+    def allows(self, action: Action) -> bool:
+        """Return whether the profile has the fault of ``action``, and chaos may inject it on this topology."""
+        return action.fault in self.names and all(map(self._is_allowed, self._footprints.faults(action)))
+
     def _is_allowed(self, fault: Any) -> bool:
         """Return whether ``fault`` applies to the topology, and neither its class nor a limit excludes it."""
         topology = self.topology
@@ -327,7 +339,7 @@ class ScheduleGenerator:
         """Return when and how ``action`` affects the cluster. See ``Footprints.of``."""
         return self._footprints.of(action, length_s)
 
-    def _is_compatible(self, footprint: Footprint, others: Sequence[Footprint]) -> bool:
+    def is_compatible(self, footprint: Footprint, others: Sequence[Footprint]) -> bool:
         """Return whether the profile allows an action with ``footprint`` in addition to ``others``."""
         overlapping = [other for other in others if other.overlaps(footprint)]
         # The time of an anchored action is unknown, so it is counted only against other anchored actions.

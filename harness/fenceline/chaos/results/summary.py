@@ -147,6 +147,7 @@ class CampaignSummary:
         fails_on_open: Whether every finding outside the baseline fails the campaign.
         accept_options: The options that ``fenceline chaos accept`` needs to find this campaign and its baseline.
         was_stopped: Whether an error or an interruption ended the campaign early.
+        searched: What the systematic search has covered, in a line for each cluster.
     """
 
     name: str
@@ -160,6 +161,7 @@ class CampaignSummary:
     fails_on_open: bool = False
     accept_options: Sequence[str] = ()
     was_stopped: bool = False
+    searched: Sequence[str] = ()
 
     @cached_property
     def findings(self) -> list[FindingSummary]:
@@ -270,6 +272,7 @@ class CampaignSummary:
     def conclusion(self) -> list[str]:
         """The lines that follow the findings: limits, fixes, unused entries, and what decides the exit status."""
         lines = [f"not tested on {', '.join(names)}: {reason}" for reason, names in self.limits.items()]
+        lines += self.searched
         lines += [f"fixed: {self.known[key].finding.key} on {self.known[key].finding.topology}" for key in self.fixed]
         findings, topologies = [each.case.finding for each in self.findings], {each.topology for each in self.episodes}
         unused = self.baseline.describe_unused(findings, topologies)

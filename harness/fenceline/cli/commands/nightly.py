@@ -32,6 +32,7 @@ from fenceline.chaos.results.page import campaign_page
 from fenceline.chaos.results.summary import CampaignSummary, junit
 from fenceline.chaos.scenario_trials import ScenarioTrials
 from fenceline.chaos.schedule import SCHEDULE_FILE, Schedule, dump_schedule, parse_schedule, topology_of
+from fenceline.chaos.search.campaign import SearchCampaign, coverage_lines, searches_of
 from fenceline.chaos.topology_key import topology_key
 from fenceline.chaos.workers import process
 from fenceline.chaos.workers.fleet import Fleet
@@ -94,12 +95,26 @@ def nightly(args: argparse.Namespace) -> int:
     options += " --fail-on-open" * args.fail_on_open
     log_progress(f"{folder}: to resume: fenceline chaos nightly {args.plan}{options} --output {folder}")
     log_progress(f"topologies: {', '.join(plan.topologies)}")
-    episodes_plan = plan.model_copy(update={"time": plan.time * (1 - plan.triage)})
+    episodes_plan = plan.model_copy(update={"time": plan.time * (1 - plan.triage - plan.search)})
     campaign = Campaign(folder, episodes_plan, store, workers, generator_for, reap_dead, log_progress, on_stop=_on_stop)
     known, trials, triage = _known_findings(history), Trials(), None
+    searches = searches_of(plan, generator_for, history) if plan.search else []
     is_interrupted, is_complete = False, False
     try:
         campaign.run()
+        if searches:
+            SearchCampaign(
+                folder,
+                plan.model_copy(update={"time": plan.time * (1 - plan.triage)}),
+                store,
+                _workers(args, plan.driver, history),
+                None,
+                reap_dead,
+                log_progress,
+                on_stop=_on_stop,
+                searches=searches,
+                history=history,
+            ).run()
         triage = _triage_of(store, baseline, known, trials, project)
         triage_plan = ExperimentPlan(plan.driver, plan.length, plan.time * plan.triage, plan.disk, plan.hang_timeout)
         run_study(triage.study, trials, confined(folder, "triage"), triage_plan, args)
@@ -132,6 +147,7 @@ def nightly(args: argparse.Namespace) -> int:
                 args.fail_on_open,
                 baselines.accept_options(project, folder, baseline.path),
                 was_stopped=not is_complete,
+                searched=list(coverage_lines(searches)),
             )
             write_reports(folder, summary, history, args.alluredir)
     return INTERRUPTED if is_interrupted and summary.status != VIOLATED else summary.status
