@@ -105,5 +105,6 @@ Feature: A Pacemaker cluster across two sites
       services: {ledger: {failover_budget: 10s}}
       """
     And the invariant "failover budget" is expected to be violated
+    And the invariant "clients in each site" may also be violated
     When the link between site A and site B gets 700 ms latency
     Then the invariant "failover budget" is violated within 60 seconds

@@ -54,7 +54,7 @@ def test_an_application_is_not_hit_where_it_does_not_run():
 
 def test_the_profile_limits_the_moves():
     assert {each.fault for each in search_on(profile="network").moves} == {"network-cut", "service-kill"}
-    assert search_on(profile="power").next_case(()) is None
+    assert search_on(profile="time").next_case(()) is None
 
 
 @pytest.mark.parametrize("topology", ["pgsql-patroni", "ledger-drbd", "mariadb-galera", "haproxy-keepalived"])

@@ -154,6 +154,7 @@ def test_records_are_acknowledged_and_read_back(tmp_path, port):
         asked_every=None,
         port=port,
         active="one",
+        fronts=(),
         endpoints=(),
         login=DEFAULT_LOGIN,
         client=None,

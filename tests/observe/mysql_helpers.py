@@ -30,6 +30,8 @@ def topology(port):
         is_probed=False,
         probe_interval_s=None,
         active="one",
+        fronts=(),
+        balancer=None,
         endpoints=(),
         login=DEFAULT_LOGIN,
         client=None,

@@ -69,6 +69,7 @@ def topology(port: int):
         is_probed=False,
         probe_interval_s=None,
         active="one",
+        fronts=(),
         client=None,
         is_probed_at_vip=True,
         endpoints=(),

@@ -72,6 +72,7 @@ class Simulation:
             is_probed=False,
             probe_interval_s=5.0,
             active="one",
+            fronts=(),
             endpoints=(),
             login=DEFAULT_LOGIN,
             client=None,

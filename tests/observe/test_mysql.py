@@ -305,7 +305,7 @@ def test_a_stop_in_the_middle_of_a_connect_ends_that_thread_for_good(database, m
     numbers = iter(range(1, 10_000))
     done = threading.Event()
     writer = database_client.DatabaseWriter(
-        Thing(connect=connect, log_in=MysqlSession, clock=HOST_CLOCK),
+        Thing(connect=connect, log_in=MysqlSession, clock=HOST_CLOCK, balancer=None),
         Thing(
             endpoint=("127.0.0.1", database.port),
             next_number=lambda: next(numbers),

@@ -313,3 +313,11 @@ def test_the_phase_stop_lasts_until_the_stop_has_returned(at, differences, stop_
 def test_the_phase_stop_includes_resources_whose_names_are_not_known(monkeypatch):
     monkeypatch.setattr("fenceline.judge.timeline.phases.resource_names", lambda *_: {None})  # as after provision
     test_the_phase_stop_lasts_until_the_stop_has_returned(28, {"resource": "billing"}, 24)
+
+
+@pytest.mark.xfail(strict=True, reason="if all members reset, their boot and the wait after it are booked as detection")
+def test_the_boot_of_all_members_is_no_detection():
+    log = base().good(0, 4, A).bad(4, 12).good(12, 15, B)
+    for node in (A, B):
+        log.off(4, node, "watchdog").power(4.1, node, "on").agent(7, node).quorum(8, node, True, A, B)
+    assert phases(outages_of(log.mount(11, B).vip(11.5, B))[0]).get("detect", 0) < 1
