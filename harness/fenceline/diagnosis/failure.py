@@ -160,6 +160,22 @@ class Failure:
         """Return the last fault that began until ``t_ns``, or None."""
         return first(record for record in reversed(self.faults) if record.begin.t_ns <= t_ns + REPORT_DELAY_NS)
 
+    def fault_behind(self, span: Span, nodes: Collection[str | None]) -> FaultRecord | None:
+        """Return the fault that can account for a harm on ``nodes`` during ``span``. None unless it is the only one.
+
+        Of several, those count that did not hit only other nodes, and that were not healed early in ``span``.
+        """
+        records = [record for record in self.faults if record.begin.t_ns <= span.start_ns + REPORT_DELAY_NS]
+        if len(records) > 1:
+            lasting = (record for record in records if (record.healed_ns or FOREVER) > span.scaled(0.5).end_ns)
+            records = [record for record in lasting if self.may_have_hit(record, nodes)]
+        return records[0] if len(records) == 1 else None
+
+    def may_have_hit(self, record: FaultRecord, nodes: Collection[str | None]) -> bool:
+        """Return whether a fault had one of ``nodes`` as a target, or had none, as a fault of a whole network."""
+        hit = self.nodes_hit_by(record)
+        return not hit or not hit.isdisjoint(nodes)
+
     def nodes_hit_by(self, record: FaultRecord) -> set[str]:
         """Return the targets of a fault, or the node on which a command ran."""
         return {*record.begin.targets, *filter(None, [record.begin.params.get("node")])}

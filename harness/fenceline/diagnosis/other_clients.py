@@ -9,6 +9,7 @@ from fenceline.diagnosis.base import Cause, Diagnosis, Wait
 from fenceline.diagnosis.failure import shortened
 from fenceline.judge.timeline.intervals import IntervalSet
 from fenceline.judge.timeline.outages import service_outages
+from fenceline.judge.timeline.ownership import interruptions_during
 from fenceline.judge.timeline.workloads import WorkloadRun, workloads_of
 
 
@@ -20,6 +21,8 @@ class OtherClients(Diagnosis):
         if not (client := failure.incident and failure.incident.endpoint):
             return
         alone = failure.downtime - IntervalSet(map(history.span_of, service_outages(history, failure.service)))
+        # While a resource of the service is missing, the cluster has something to do, and its waits do explain.
+        alone -= IntervalSet(gap.span for gap in interruptions_during(history, failure.service, failure.outage))
         workload = next((each for each in workloads_of(history, failure.service) if each.title == client), None)
         fate = _fate(workload, alone) if workload else "was not"
         cause = Cause("client-left-out", f"new connections to {failure.service} were answered, but {client} {fate}")

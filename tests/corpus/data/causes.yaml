@@ -207,3 +207,12 @@ switchover-then-cut:
 standby-with-a-spare:
   names: []
   omits: ["could not fail over"]
+unmonitored-listener:
+  names: ["web-resource has no active monitor"]
+  omits: ["web-daemon", "OCF_CHECK_LEVEL"]
+kill-then-brief-drop:
+  names: ['the process of "web" is killed', "interval=55s"]
+  omits: ["packets"]
+redis-full-resync:
+  names: ["the master redis-02 refused", "full resync"]
+  omits: ["redis-01"]

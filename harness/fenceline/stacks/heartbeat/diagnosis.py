@@ -91,7 +91,8 @@ class HeartbeatDiagnosis(Diagnosis):
 
     def _unnoticed(self) -> Cause:
         failure = self.failure
-        text = f"Heartbeat did not react to {failure.fault_name(failure.fault_before(failure.outage.start_ns))}"
+        record = failure.fault_behind(failure.outage, [failure.old_owner])
+        text = f"Heartbeat did not react to {failure.fault_name(record)}"
         networks = self.topology.networks_with("service")
         if not any(self.history.cable_cuts(failure.old_owner or "", net) & [failure.outage] for net in networks):
             return Cause("no-monitor", f"{text}, because it does not monitor the resources in haresources")

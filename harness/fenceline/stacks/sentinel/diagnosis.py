@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
+from itertools import groupby
 
 from fenceline.core.clock import SECOND
 from fenceline.diagnosis.base import Cause, Diagnosis, Wait, listed
@@ -101,8 +102,9 @@ class SentinelDiagnosis(Diagnosis):
                 for event in events_of(Request, self.history.events_of("reply", "append"))
                 if event.t_ns in self.failure.span
             )
-            if refused := [request for request in requests if code in str(request.error)]:
-                node = self.failure.owner_at(refused[0].t_ns)
+            refusals = (request for request in requests if code in str(request.error))
+            for node, group in groupby(refusals, lambda request: self.failure.owner_at(request.t_ns)):
+                refused = list(group)
                 text = f'the master {node} refused requests with "{shortened(str(refused[0].error))}"'
                 span = Span(refused[0].t_ns, refused[-1].t_ns)
                 said = self._replica_complaint(node, span) if code == "NOREPLICAS" else ""
@@ -122,6 +124,8 @@ class SentinelDiagnosis(Diagnosis):
         needed = self.failure.settings.get(f"^{LIVE}", "min-replicas-to-write", master)
         if needed is None or len(replicas) < int(needed.value):
             return ""
+        if resync := first(self.failure.logged("^Starting BGSAVE for SYNC", master, span.widened(SECOND))):
+            return f", while its replicas needed a full resync{cited(resync)}"
         lines = (line for node in replicas for line in self.failure.new_lines.ranked(span, node, ["master"]))
         return cited(first(line for line in lines if line.source != "sentinel"))
 

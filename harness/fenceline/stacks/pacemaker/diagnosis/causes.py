@@ -265,7 +265,7 @@ class PacemakerDiagnosis(Diagnosis):
         for held in self.history.held_any(keys):
             others = [other for other in self.history.held(held.key) if other.node != held.node]
             overlaps = any(other.span.overlaps(held.span & failure.span) for other in others)
-            if not overlaps or not (resource := self._service.resource_for(held.key[0])):
+            if not overlaps or not (resource := self._service.resource_with(held.key)):
                 continue
             boot_ns = max([0, *(boot.t_ns for boot in self.history.boots(held.node, Span(0, held.span.start_ns)))])
             actions = [

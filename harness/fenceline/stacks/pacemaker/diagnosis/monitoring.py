@@ -8,6 +8,7 @@ from fenceline.core.clock import SECOND
 from fenceline.diagnosis.base import Cause, Wait, listed
 from fenceline.diagnosis.failure import Failure
 from fenceline.diagnosis.links import SLOW_S
+from fenceline.judge.timeline.fault_records import FaultRecord
 from fenceline.judge.timeline.history import first, first_ns
 from fenceline.judge.timeline.intervals import FOREVER, Ended, IntervalSet, Span
 from fenceline.judge.timeline.resources import resource_keys
@@ -40,9 +41,11 @@ class Monitoring:
                 since_ns = record.begin.t_ns if record else outage.start_ns - SECOND
                 later = sorted((event for event in reactions if event.t_ns >= since_ns), key=lambda event: event.t_ns)
                 span = Span(outage.start_ns, min(first_ns(later), outage.end_ns, self._monitored_until_ns(outage)))
-                fault = failure.fault_name(record)
                 if span.length_ns <= 0:
                     continue
+                storage_hosts = self._history.topology.nodes_with("storage")
+                record = failure.fault_behind(span, [failure.owner_at(span.start_ns), *storage_hosts])
+                fault = failure.fault_name(record)
                 noticed = later[0].resource if later else ""
                 networks = self._history.topology.networks_with("service")
                 cuts = IntervalSet(
@@ -51,8 +54,7 @@ class Monitoring:
                 if not noticed and (cuts & [span]):
                     yield Wait(span, self._unnoticed_cut(fault))
                 else:
-                    is_storage = bool(record and record.impact.io_timeout_s)
-                    yield Wait(span, self._unnoticed_failure(noticed or self._suspect(span, is_storage), fault, span))
+                    yield Wait(span, self._unnoticed_failure(noticed or self._suspect(span, record), fault, span))
 
     def _monitored_until_ns(self, outage: Span) -> int:
         """Return when the service's last owner before ``outage`` lost its power, and its monitors with it."""
@@ -70,12 +72,17 @@ class Monitoring:
         text = f"Pacemaker did not notice {fault}, because no resource watches the service network"
         return Cause("no-link-monitor", text, "ocf:pacemaker:ping, which is not configured")
 
-    def _suspect(self, span: Span, is_storage: bool) -> str:
-        """Return the resource that vanished when ``span`` began. Failing that, the file system or the application."""
-        keys = resource_keys(self._history.topology.services[self._failure.service])
+    def _suspect(self, span: Span, record: FaultRecord | None) -> str:
+        """Return the resource that vanished when ``span`` began, or else the one that the fault has hit, or ""."""
+        failure = self._failure
+        keys = resource_keys(self._history.topology.services[failure.service])
         ended = (held for held in self._history.held_any(keys) if held.ended is Ended.RELEASED)
-        kind = first(held.key[0] for held in ended if abs(held.span.end_ns - span.start_ns) < SECOND)
-        return self._service.resource_for(kind or ("mount" if is_storage else "listen"))
+        if key := first(held.key for held in ended if abs(held.span.end_ns - span.start_ns) < SECOND):
+            return self._service.resource_with(key)
+        if record and record.impact.io_timeout_s:
+            return self._service.resource_for("mount")
+        is_hit = record and failure.may_have_hit(record, [failure.owner_at(span.start_ns)])
+        return self._service.resource_for("listen") if is_hit else ""
 
     def _unnoticed_failure(self, resource: str, fault: str, span: Span) -> Cause:
         cib, text = self._cib, f"Pacemaker did not notice {fault}"

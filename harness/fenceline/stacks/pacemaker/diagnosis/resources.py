@@ -14,8 +14,9 @@ from fenceline.diagnosis.links import SLOW_S, timed_decisions
 from fenceline.diagnosis.merged_log import filled
 from fenceline.diagnosis.new_lines import sounds_like_error
 from fenceline.judge.timeline.history import first
-from fenceline.judge.timeline.intervals import FOREVER, Span
+from fenceline.judge.timeline.intervals import FOREVER, Key, Span
 from fenceline.judge.timeline.resource_actions import resource_names
+from fenceline.judge.timeline.resources import resource_key
 from fenceline.model.booleans import PACEMAKER
 from fenceline.model.event import Decision
 from fenceline.model.stack_protocols import resource_manager
@@ -229,6 +230,15 @@ class ServiceResources:
                     Cause(joined("retried-in-place", cause.name), text, settings),
                     is_obstacle=True,
                 )
+
+    def resource_with(self, key: Key) -> str:
+        """Return the resource behind the observed ``key``. It is "" if the service has several that could be."""
+        topology, service = self._failure.history.topology, self._failure.service
+        members = {resource_key(member): member for member in topology.services[service].group}
+        name = resource_manager(topology.stack).resource_of(topology, service, members[key]) if key in members else None
+        if name and self._cib.agent(name):
+            return name
+        return self.resource_for(key[0]) if sum(bool(other and other[0] == key[0]) for other in members) <= 1 else ""
 
     def resource_for(self, kind: str) -> str:
         """Return the resource behind an observed "address", "mount" or "listen", or ""."""
