@@ -216,3 +216,6 @@ kill-then-brief-drop:
 redis-full-resync:
   names: ["the master redis-02 refused", "full resync"]
   omits: ["redis-01"]
+hung-balancer:
+  names: ["on lb"]
+  omits: ["monitor", "nginx"]
