@@ -108,5 +108,6 @@ Feature: A Pacemaker cluster across two sites
     And the invariant "clients in each site" may also be violated
     When the link between site A and site B gets 700 ms latency
     Then the invariant "failover budget" is violated within 60 seconds
-    When the link between site A and site B is restored
+    When 10 seconds pass
+    And the link between site A and site B is restored
     Then "ledger" answers within 60 seconds
