@@ -56,3 +56,23 @@ def test_tune_checks_its_proposal_against_the_loss_of_each_site():
     options = ["--rto=12s", "--pause=1s", "--loss=0", "--cpu=0", "--disk-delay=0", "--seeds=1"]
     result = subprocess.run([FENCELINE, "tune", pair, *options], timeout=1800, check=True, stdout=subprocess.PIPE)
     assert b"the loss of each site: down for at most" in result.stdout
+
+
+@pytest.mark.parametrize(
+    ("topology", "service", "action", "claim"),
+    [
+        ("pgsql-patroni", "pgsql", "1 second passes", "the replica is a synchronous standby within 5 seconds"),
+        ("pgsql-patroni", "pgsql", "1 second passes", "the number of synchronous standbys is 2 within 5 seconds"),
+        ("web-iscsi", "web", 'the process of "web" is killed', "there are no failed resource actions"),
+    ],
+)
+def test_a_false_claim_of_a_test_plan_fails(topology, service, action, claim):
+    steps = (
+        f'Given the topology "{topology}" is up and "{service}" is answering',
+        f"When {action}",
+        "And 15 seconds pass",
+    )
+    Path("claim.feature").write_text("\n".join(["Feature: Plans", "Scenario: Claim", *steps, f"Then {claim}"]))
+    subprocess.run([sys.executable, "-m", "pytest", "claim.feature", "--driver=virtual"], timeout=1800, check=False)
+    judgement = judge(*load_run(max(Path("reports/runs").glob("2*"))))
+    assert judgement.verdict is Verdict.FAIL and claim in judgement.reason
