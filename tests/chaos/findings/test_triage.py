@@ -251,3 +251,21 @@ def test_a_basic_scenario_that_nearly_missed_its_budget_is_run_at_other_times(do
     schedule = SCHEDULE.with_actions(SCHEDULE.actions[1:2]).model_copy(update={"profile": "basic"})
     rule = needs("reboot", unless=lambda each: each.actions[0].at < 30)
     assert night(rule, schedule=schedule, downtime_s=downtime_s).status == status
+
+
+@pytest.mark.parametrize(
+    ("harm", "baseline", "causes"),
+    [
+        (DOWN, NO_BASELINE, {"member-detection"}),
+        (replace(DOWN, kind="never-returned"), NO_BASELINE, {"member-detection", "unexplained"}),
+        (DOWN, accepting("member-detection", 60), {"unexplained"}),
+    ],
+    ids=["the same harm", "another kind of harm", "an accepted cause"],
+)
+def test_a_cause_that_only_fewer_faults_show_is_one_entry(harm, baseline, causes):
+    def rule(schedule):
+        if len(schedule.actions) == len(ACTIONS):
+            return Finding((DOWN,), "unexplained", is_symptom=True)
+        return needs("reboot", finding=replace(FINDING, violations=(harm,)))(schedule)
+
+    assert {each.case.finding.cause for each in night(rule, baseline=baseline).findings} == causes

@@ -21,6 +21,8 @@ from fenceline.model.strict import SingleLine
 
 #: The file in a campaign's folder from which ``fenceline chaos accept`` reads the findings.
 FINDINGS_FILE = "findings.json"
+#: The cause of an incident that the run does not explain.
+UNEXPLAINED = "unexplained"
 
 
 class FindingError(FencelineError):
@@ -104,8 +106,15 @@ class Finding:
         return any(violation.invariant == invariant for violation in self.violations)
 
     def repeats(self, original: Finding) -> bool:
-        """Return whether it has the cause and the main harm of ``original``, whose run had at least its faults."""
-        return self.cause == original.cause and self.violates(original.violations[0].invariant)
+        """Return whether it has the cause and the main harm of ``original``, whose run had at least its faults.
+
+        Fewer faults often show a cause that many have obscured. So any cause repeats ``UNEXPLAINED``, if the harm is
+        also of the same kind.
+        """
+        harm = original.violations[0]
+        if original.cause == UNEXPLAINED != self.cause:
+            return any((each.invariant, each.kind) == (harm.invariant, harm.kind) for each in self.violations)
+        return self.cause == original.cause and self.violates(harm.invariant)
 
 
 FINDINGS = TypeAdapter(list[Finding])

@@ -8,7 +8,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping, Sequence
 from typing import NamedTuple
 
-from fenceline.chaos.findings.finding import Finding, Violation, longest
+from fenceline.chaos.findings.finding import UNEXPLAINED, Finding, Violation, longest
 from fenceline.chaos.states import StateTracker
 from fenceline.core.clock import SECOND
 from fenceline.core.terminal import one_line, printable
@@ -28,8 +28,6 @@ from fenceline.model.verdict import CheckResult, Harm, Problem, Verdict
 _JUST_HEALED_NS = 5 * SECOND
 #: An outage counts from the sending of its first failed request, up to this long before its cause is seen.
 _OUTAGE_LEAD_NS = 2 * SECOND
-#: The cause of an incident that the run does not explain.
-_UNEXPLAINED = "unexplained"
 
 
 class _Violated(NamedTuple):
@@ -85,7 +83,7 @@ def _finding(run: RunRecord, incident: list[_Violated], worst_first: list[CheckR
     roles_at = _roles_before((record.begin.t_ns for record in records), run.history.events, run.history.topology)
     return Finding(
         longest(each.violation for each in (root, *incident)),
-        one_line(cause.name if cause else _UNEXPLAINED),
+        one_line(cause.name if cause else UNEXPLAINED),
         advice is None or advice.is_symptom,
         tuple(sorted({_describe_fault(record, roles_at[record.begin.t_ns]) for record in records})),
         tuple(map(one_line, (*dict.fromkeys(harm), *sentences))),

@@ -230,7 +230,8 @@ class Triage:
         def is_wanted(finding: Finding) -> bool:
             # Other faults may replace the suspected ones, unless they make this a finding that is already known.
             is_known = finding.key in siblings or self.baseline.accepts(replace(finding, topology=original.topology))
-            if finding.key != original.key and is_known and set(finding.faults).isdisjoint(original.faults):
+            is_other = finding.cause != original.cause or set(finding.faults).isdisjoint(original.faults)
+            if finding.key != original.key and is_known and is_other:
                 return False
             # If only the amount of harm is new, a schedule with the accepted amount does not show it.
             same = replace(original, violations=finding.violations)
