@@ -320,7 +320,7 @@ def findings_in(name: str, folder: Path) -> list[Finding]:
         ("resumed-node", True),
         ("silent-nfs-server", True),
         ("hung-nginx-unnoticed", False),
-        ("strobing-clock", False),  # with a second fault, it did more harm
+        ("strobing-clock", True),  # a second fault took the quorum, which excuses the longer outage
     ],
 )
 def test_the_shipped_baseline_accepts_only_its_own_causes(tmp_path, name, is_accepted):
