@@ -19,11 +19,14 @@ from tests.clocks import FakeClock
 from tests.fakes import FakeCluster
 
 #: Faults whose commands leave something on a disk, so that a boot does not undo it.
-ON_DISK = {"bond-leg-fails", "configuration-spoilt", "corosync-reload", "disk-full"}
+ON_DISK = {
+    *("autostart-off", "bond-leg-fails", "configuration-spoilt", "corosync-reload", "disk-full"),
+    *("member-removed", "quorum-device-removed"),
+}
 #: Faults whose commands leave a process or a cache, which a power cut ends.
 IN_PROCESS = {
     *("cpu-load", "cpu-overload", "io-load", "memory-pressure", "nfs-restart"),
-    *("daemon-hang", "service-hang", "mount-busy", "write-cache-lies"),
+    *("daemon-hang", "service-hang", "mount-busy", "write-cache-lies", "process-hang"),
 }
 #: Faults whose commands leave something in a guest that a boot undoes.
 IN_GUEST = {
@@ -40,6 +43,9 @@ _OUTPUT = {
     "python3 -S - ": "1",
     "--read-keys": "2 registered reservation keys follow:\n  0x1\n  0x2",
     "--read-reservation": "  Key=0x1",
+    "systemctl is-enabled": "corosync",
+    "crm_node --cluster-id": "1",
+    "cat /etc/corosync/corosync.conf": "quorum {\n device {\n }\n}\nnodelist {\n node {\n  nodeid: 1\n }\n}\n",
 }
 _READ_ONLY = re.compile(r"date |dd if=\S+ of=/dev/null|sg_persist --in|corosync-cfgtool")
 
@@ -69,6 +75,8 @@ class ModelCluster(FakeCluster):
         self.stack.start_daemon = lambda node, name: self._start(node, [name])
         self.stack.corosync_conf = lambda changes: ""
         self.stack.pause = lambda is_paused: self._set(("paused stack",), is_paused)
+        self.stack.original_setting = lambda key: None
+        self.stack.change_setting = lambda key, value: self._set(("setting", key), value is not None)
         self.fabric = self._model_fabric()
         for node, machine in self.machines.items():
             self.sessions[node].answer = lambda command, node=node: self._run(node, command)
@@ -111,6 +119,7 @@ class ModelCluster(FakeCluster):
         return SimpleNamespace(
             drop_packets=lambda table, *_: self._set(("rules", table), True),
             drop_frames=lambda table, *_: self._set(("rules", table), True),
+            shape_paths=lambda table, *_: self._set(("rules", table), True),
             remove_rules=lambda table: self._set(("rules", table), False),
             has_rules=lambda table: ("rules", table) in self.marks,
             shape=lambda node, network, shaping: self._set(("queue", node, network), True),
@@ -144,7 +153,7 @@ class ModelCluster(FakeCluster):
             units = [word.removesuffix(".service") for word in systemctl[2].split() if not word.startswith("-")]
             if systemctl[1] == "start":
                 self._start(node, units)
-            else:
+            elif not (fault and fault.name in ON_DISK):  # it takes the configuration that a start would need
                 self.marks |= {("stopped", node, unit) for unit in units}
         elif fault:
             self._note_injection(node, fault)

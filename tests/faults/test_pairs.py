@@ -18,20 +18,28 @@ from fenceline.faults.process.kill import DaemonKill
 from fenceline.faults.samples import RoleMap, fault_from_sample, samples
 from fenceline.faults.state import FaultState
 from fenceline.model.impact import Impact
-from fenceline.model.load import load_topology
+from fenceline.model.load import load_with_overrides
 from tests import fakes
 from tests.faults.cluster_model import ModelCluster
 from tests.faults.state_helpers import REAL
 
 TOPOLOGIES = (
     *("web-iscsi", "haproxy-keepalived", "pgsql-patroni", "web-nfs-heartbeat", "web-iscsi-3", "web-iscsi-qdevice"),
-    *("web-iscsi-sbd", "web-iscsi-levels", "web-bond", "web-upgrade", "web-16", "ledger-drbd"),
+    *("web-iscsi-sbd", "web-iscsi-levels", "web-bond", "web-upgrade", "web-16", "ledger-drbd", "ledger-stretched"),
 )
+#: SBD gets three disks, so that one can be removed.
+_LUNS = [{"name": "www", "size": "64M"}, *({"name": name, "size": "4M", "filesystem": None} for name in "abc")]
+OVERRIDES = {"web-iscsi-sbd": {"storage": {"iscsi": {"luns": _LUNS}}, "fencing": {"sbd": {"luns": list("abc")}}}}
 #: Faults that mean something else on each stack. All their samples are paired on each.
 OF_THE_STACK = {
     *("daemon-kill", "daemon-hang", "daemon-respawn-loop", "service-kill", "service-hang", "etcd-lost", "move"),
     *("software-stop", "component-stop", "start-interrupted", "package-upgrade", "standby", "power-off", "reset"),
 }
+
+
+@functools.cache
+def load_topology(name: str):
+    return load_with_overrides(name, (), OVERRIDES.get(name), "a test")
 
 
 @functools.cache

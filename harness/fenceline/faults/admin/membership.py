@@ -86,8 +86,9 @@ class MemberRemoved(OnNode):
         return [node for node in topology.cluster_nodes if node != self.node]
 
     def claims(self, topology: Topology) -> frozenset[Claim]:
-        units = (Claim(unit, self.node, shared=True) for unit in software_units(topology, self.node))
-        return CLAIMS | {guest_claim(SOFTWARE, self.node), *units}
+        # No claim names a machine: without its configuration, the software stays stopped after a boot.
+        units = (Claim(unit, shared=True) for unit in software_units(topology, self.node))
+        return CLAIMS | {Claim(guest_claim(SOFTWARE, self.node).resource), *units}
 
     def restores(self, topology: Topology) -> list[UnitOf]:
         return software_units(topology, self.node)
@@ -163,9 +164,10 @@ class QuorumDeviceRemoved(OnCluster):
 
     def heal(self, cluster: ClusterHandle) -> None:
         _restore(cluster, cluster.topology.cluster_nodes)
+        command = "systemctl reset-failed corosync-qdevice; systemctl start corosync-qdevice"
         for node in cluster.topology.cluster_nodes:
-            command = "systemctl reset-failed corosync-qdevice; systemctl start corosync-qdevice"
-            cluster.session(node).run(command, within=40)
+            if not cluster.faults.state.holder_of(UnitOf(node, "corosync")):  # the start would pull Corosync in
+                cluster.session(node).run(command, within=40)
 
     def confirm_healed(self, cluster: ClusterHandle) -> dict[str, Any]:
         topology = cluster.topology
