@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import contextlib
 import json
 import os
 import signal
@@ -208,7 +209,8 @@ class Node:
         command = [sys.executable, "-IS", self.folder / "agent.pyz", self.folder / "agent.json"]
         with subprocess.Popen(command, stderr=subprocess.PIPE) as process:
             process.stderr.readline()  # its recording fails here, after it has set its signal handler
-            process.terminate() if terminate else (self.volatile / "lease").write_text(str(-(10**18)))
+            with contextlib.suppress(FileNotFoundError):  # an agent that was released may have ended already
+                process.terminate() if terminate else (self.volatile / "lease").write_text(str(-(10**18)))
             process.communicate(timeout=60)
 
     @property

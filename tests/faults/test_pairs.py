@@ -22,14 +22,13 @@ from fenceline.model.load import load_with_overrides
 from tests import fakes
 from tests.faults.cluster_model import ModelCluster
 from tests.faults.state_helpers import REAL
+from tools.reference.impacts import THREE_SBD_DISKS
 
 TOPOLOGIES = (
     *("web-iscsi", "haproxy-keepalived", "pgsql-patroni", "web-nfs-heartbeat", "web-iscsi-3", "web-iscsi-qdevice"),
     *("web-iscsi-sbd", "web-iscsi-levels", "web-bond", "web-upgrade", "web-16", "ledger-drbd", "ledger-stretched"),
 )
-#: SBD gets three disks, so that one can be removed.
-_LUNS = [{"name": "www", "size": "64M"}, *({"name": name, "size": "4M", "filesystem": None} for name in "abc")]
-OVERRIDES = {"web-iscsi-sbd": {"storage": {"iscsi": {"luns": _LUNS}}, "fencing": {"sbd": {"luns": list("abc")}}}}
+OVERRIDES = {"web-iscsi-sbd": THREE_SBD_DISKS}
 #: Faults that mean something else on each stack. All their samples are paired on each.
 OF_THE_STACK = {
     *("daemon-kill", "daemon-hang", "daemon-respawn-loop", "service-kill", "service-hang", "etcd-lost", "move"),

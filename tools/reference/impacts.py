@@ -15,16 +15,20 @@ from fenceline.faults.samples import RoleMap, fault_from_sample, samples
 from fenceline.impacts import common_impacts
 from fenceline.impacts.survivability import affects_service, exemption_reason, legitimate_victims
 from fenceline.model.impact import Impact
-from fenceline.model.load import TOPOLOGY_DIR, load_topology
+from fenceline.model.load import TOPOLOGY_DIR, load_topology, load_with_overrides
 from fenceline.model.topology import Topology
 
 _REQUIRED = "required"
 _RESULT_INDENT, _TOPOLOGY_INDENT = " " * 4, " " * 8
+_LUNS = [{"name": "www", "size": "64M"}, *({"name": name, "size": "4M", "filesystem": None} for name in "abc")]
+#: Overrides for web-iscsi-sbd.
+THREE_SBD_DISKS = {"storage": {"iscsi": {"luns": _LUNS}}, "fencing": {"sbd": {"luns": list("abc")}}}
 
 
 def shipped_topologies() -> dict[str, Topology]:
-    """Return the topologies that ship with Fenceline, by name."""
-    return {path.stem: load_topology(str(path)) for path in sorted(TOPOLOGY_DIR.glob("*.yaml"))}
+    """Return the topologies that ship with Fenceline, by name, and one from which SBD can spare a disk."""
+    shipped = {path.stem: load_topology(str(path)) for path in sorted(TOPOLOGY_DIR.glob("*.yaml"))}
+    return shipped | {"three-sbd-disks": load_with_overrides("web-iscsi-sbd", (), THREE_SBD_DISKS, "the table")}
 
 
 def shipped_faults() -> list[str]:

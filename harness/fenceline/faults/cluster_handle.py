@@ -11,7 +11,6 @@ from typing import TYPE_CHECKING, Literal, Protocol, runtime_checkable
 
 if TYPE_CHECKING:
     from fenceline.core.clock import Clock
-    from fenceline.faults.base import ActiveFault, Fault
     from fenceline.faults.claims import Part
     from fenceline.fencing.bmc import BmcRack
     from fenceline.fencing.pdu import PduRack
@@ -64,8 +63,6 @@ class Faults(Protocol):
     def active_by_name(self, name: str) -> Sequence[InjectedFault]: ...
     @property
     def state(self) -> WantedState: ...
-    def inject(self, fault: Fault) -> ActiveFault: ...
-    def heal(self, active: ActiveFault) -> None: ...
 
 
 class Agents(Protocol):

@@ -15,7 +15,7 @@ from fenceline.model.addressing import (
     bmc_address,
     longest_prefix,
 )
-from fenceline.model.balancer import balancer_problems
+from fenceline.model.balancer_rules import balancer_problems
 from fenceline.model.cluster_rules import cluster_problems
 from fenceline.model.daemon import DAEMON_KINDS
 from fenceline.model.declared_daemon_rules import declared_problems

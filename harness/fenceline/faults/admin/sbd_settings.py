@@ -4,10 +4,10 @@ from __future__ import annotations
 
 import shlex
 from dataclasses import dataclass
-from typing import TYPE_CHECKING, Annotated, Any, ClassVar
+from typing import TYPE_CHECKING, Annotated, Any, ClassVar, cast
 
 from fenceline.faults.admin.cluster_software import SoftwareStop
-from fenceline.faults.base import OnCluster, fault, wait_for_reaction, wait_until_shown
+from fenceline.faults.base import FaultControl, OnCluster, fault, wait_for_reaction, wait_until_shown
 from fenceline.faults.claims import Claim
 from fenceline.faults.parameters import Count, Lun
 from fenceline.faults.step_text import StepText
@@ -69,10 +69,11 @@ def _restart_with(cluster: ClusterHandle, key: str, value: str) -> None:
     """Give each member the setting. Its restart is a fault of its own, so that the judge knows who is away when."""
     line = shlex.quote(f'{key}="{value}"')
     command = f"sed -i '/^{key}=/d' {_SETTINGS} && echo {line} >>{_SETTINGS} && sync"
+    faults = cast(FaultControl, cluster.faults)
     for node in cluster.topology.cluster_nodes:
         _await_services(cluster)
         cluster.session(node).run(command, within=20)
-        cluster.faults.heal(cluster.faults.inject(SoftwareStop((node,))))
+        faults.heal(faults.inject(SoftwareStop((node,))))
 
 
 def _await_on_members(cluster: ClusterHandle, command: str, expected: str, what: str) -> None:
