@@ -13,7 +13,7 @@ from fenceline.chaos.schedule import check_schedule
 from fenceline.chaos.search.campaign import SearchCampaign, coverage_lines, searches_of
 from fenceline.chaos.search.cases import Case, Search
 from fenceline.chaos.workers.pool import WorkerPool
-from fenceline.model.event import EpisodeAction, Healing
+from fenceline.model.event import EpisodeAction, EpisodeEnd, Healing
 from tests.chaos.campaign_helpers import generator_for
 from tests.fakecluster import ROOT
 
@@ -121,6 +121,7 @@ def test_a_pair_is_covered_only_in_both_orders():
 def test_the_time_to_settle_ends_with_the_healing():
     action = EpisodeAction(t_ns=10**9, number=0, fault="stun", when="", state="", doing="", roles={}, active_faults=[])
     assert settled_s([action, Healing(t_ns=4 * 10**9)]) == 3
+    assert settled_s([action, EpisodeEnd(t_ns=3 * 10**9, schedule="", trace=[])]) == 2  # a violation has ended the run
     assert settled_s([action]) == settled_s([Healing(t_ns=10**9)]) == 0
 
 

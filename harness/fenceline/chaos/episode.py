@@ -324,9 +324,13 @@ def _starved_s(history: History) -> float:
 
 
 def settled_s(events: Sequence[Event]) -> float:
-    """Return the seconds from the last action among ``events`` to the healing, or 0 if either is missing."""
+    """Return the seconds from the last action among ``events`` to the healing, or 0 without an action.
+
+    A run that a violation of safety has ended has no healing. Then the end of the log counts.
+    """
     since_ns = max((action.t_ns for action in events_of(EpisodeAction, events)), default=math.inf)
-    healing_ns = min((event.t_ns for event in events if isinstance(event, CoreHealing | Healing)), default=0)
+    end_ns = max((event.t_ns for event in events), default=0)
+    healing_ns = min((event.t_ns for event in events if isinstance(event, CoreHealing | Healing)), default=end_ns)
     return round(max(healing_ns - since_ns, 0) / 1e9, 3)
 
 

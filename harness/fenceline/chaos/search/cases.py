@@ -96,7 +96,8 @@ class Search:
         return [Case(pair, self._can_amplify, is_released_first) for is_released_first in (True, False)]
 
     def _hold_s(self, move: Move) -> int:
-        return min(math.ceil(self.results[str(move)].settled_s / _HOLD_STEP_S) * _HOLD_STEP_S, _MAX_HOLD_S)
+        steps = max(math.ceil(self.results[str(move)].settled_s / _HOLD_STEP_S), 1)
+        return min(steps * _HOLD_STEP_S, _MAX_HOLD_S)
 
     def schedule(self, case: Case) -> Schedule:
         """Return the schedule of ``case``."""
