@@ -17,6 +17,7 @@ from fenceline.chaos.experiment import OutOfTime, Rate, Trials, is_no_worse, rat
 from fenceline.chaos.feature_writer import FailingSchedule, feature_text
 from fenceline.chaos.findings.baseline import Baseline
 from fenceline.chaos.findings.finding import Finding, longest
+from fenceline.chaos.findings.turning_point import turning_point
 from fenceline.chaos.generation.generator import BASIC, ScheduleGenerator, as_basic_scenario
 from fenceline.chaos.history import KnownFinding
 from fenceline.chaos.outcome import Outcome
@@ -56,6 +57,7 @@ class Case:
         needs_several: Whether it is known that none of them is enough alone.
         is_shrunk: Whether ``schedule`` is final.
         rate: How often it recurred with other seeds.
+        turning_point: How soon its faults must be healed to prevent it, if experiments have shown that.
         remedy: The change that ends it: a diff of the topology or of the user's files, or commands.
         notes: The evidence for the remedy, why others were rejected, and the runs on other drivers.
         scenario: ``schedule`` as a feature, once ``Triage.results`` has added it.
@@ -70,6 +72,7 @@ class Case:
     is_reproduced: bool = True
     is_shrunk: bool = False
     rate: Rate | None = None
+    turning_point: str = ""
     remedy: Sequence[str] = ()
     notes: list[str] = field(default_factory=list)
     scenario: str = ""
@@ -174,6 +177,9 @@ class Triage:
                 self._find_remedy(case, trials)
             except OutOfTime:
                 case.notes.append("the triage was not finished")
+            if self.shrinks and case.is_minimal and is_repeatable(case.schedule.driver, None):
+                with contextlib.suppress(OutOfTime):
+                    case.turning_point = turning_point(case.schedule, case.recurs_in, trials)
         return list(merged.values()), fixed
 
     def unaccepted(self, cases: Iterable[Case]) -> list[Case]:

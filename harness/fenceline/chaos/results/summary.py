@@ -89,6 +89,7 @@ class FindingSummary:
             "minimal scenario": case.scenario.rstrip(),
             "faults": "" if case.scenario else "\n".join(case.finding.faults),
             "rate": f"{case.rate} runs with other seeds" if case.rate else "",
+            "turning point": case.turning_point,
             "remedy": "\n".join(case.remedy),
             "triage": "\n".join(case.notes),
             "seen": f"first {self.record.first_seen[:10]}, last {self.record.last_seen[:10]}",

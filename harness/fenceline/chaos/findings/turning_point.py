@@ -1,0 +1,61 @@
+"""From which moment a failure was inevitable: a study that heals all faults earlier and earlier."""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Callable
+from itertools import zip_longest
+
+from fenceline.chaos.experiment import Trials
+from fenceline.chaos.outcome import Outcome
+from fenceline.chaos.schedule import Schedule
+from fenceline.model.verdict import Verdict
+
+
+def turning_point(schedule: Schedule, recurs_in: Callable[[Outcome], bool], trials: Trials) -> str:
+    """Return how soon after its last fault the failing ``schedule`` must be healed, to the second, or "".
+
+    It is "" if an action waits for a moment, or if a run neither passes nor has the failure.
+
+    Raises:
+        OutOfTime: If a run is missing.
+    """
+    if not schedule.actions or any(action.at is None for action in schedule.actions):
+        return ""
+    (failed,) = trials.outcomes([schedule], can_wait=True)
+    last_s = max(action.at or 0.0 for action in schedule.actions)
+    ends_s = (
+        failed.settled_s if each.lasts is None else (each.at or 0.0) + each.lasts - last_s for each in schedule.actions
+    )
+    passed, passed_s, failed_s = None, 0, math.ceil(max(ends_s))
+    if not recurs_in(failed):
+        return ""
+    while failed_s - passed_s > 1:
+        seconds = (passed_s + failed_s) // 2
+        (outcome,) = trials.outcomes([_healed_at(schedule, last_s + seconds)], can_wait=True)
+        if recurs_in(outcome):
+            failed, failed_s = outcome, seconds
+        elif outcome.verdict is Verdict.PASS:
+            passed, passed_s = outcome, seconds
+        else:
+            return ""
+    if passed is None:
+        return f"it occurs even if all faults are healed {failed_s} s after the last began" if failed_s else ""
+    text = f"it occurs if all faults are healed {failed_s} s after the last began, and the run passes with {passed_s} s"
+    return text + _difference(failed, passed)
+
+
+def _healed_at(schedule: Schedule, at_s: float) -> Schedule:
+    lasts_s = (min(action.lasts or math.inf, round(at_s - (action.at or 0.0), 9)) for action in schedule.actions)
+    pairs = zip(schedule.actions, lasts_s, strict=True)
+    return schedule.with_actions([action.model_copy(update={"lasts": seconds}) for action, seconds in pairs])
+
+
+def _difference(failed: Outcome, passed: Outcome) -> str:
+    """Return a clause on the first thing that the cluster did differently, or ""."""
+    if failed.reaction and failed.reaction != passed.reaction:
+        return f"; only in the failing run was this the first reaction: {failed.reaction.text}"
+    for state, other in zip_longest(failed.trace, passed.trace):
+        if state and state != other:
+            return f'; the failing run then has the state "{state}"' + (f', and the other "{other}"' if other else "")
+    return ""
