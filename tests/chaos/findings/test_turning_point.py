@@ -42,7 +42,9 @@ def test_the_moment_is_found_to_the_second(last):
 
 def test_a_reaction_that_only_the_failing_run_has_is_named():
     failed = Outcome(Verdict.FAIL, "", reaction=Reaction(0, "rs-01 was fenced"), settled_s=9.0)
-    assert studied([HANG], 4, failed)[0].endswith("the first reaction: rs-01 was fenced")
+    assert studied([HANG], 4, failed)[0].endswith("reacts differently: rs-01 was fenced")
+    passed = Outcome(Verdict.PASS, "", reaction=Reaction(1, "rs-01 was fenced"))
+    assert "fenced" not in studied([HANG], 4, failed, passed)[0]
 
 
 def test_a_failure_may_be_inevitable_at_once():

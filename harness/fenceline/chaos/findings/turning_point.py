@@ -53,8 +53,8 @@ def _healed_at(schedule: Schedule, at_s: float) -> Schedule:
 
 def _difference(failed: Outcome, passed: Outcome) -> str:
     """Return a clause on the first thing that the cluster did differently, or ""."""
-    if failed.reaction and failed.reaction != passed.reaction:
-        return f"; only in the failing run was this the first reaction: {failed.reaction.text}"
+    if failed.reaction and not (passed.reaction and passed.reaction.text == failed.reaction.text):
+        return f"; the failing run reacts differently: {failed.reaction.text}"
     for state, other in zip_longest(failed.trace, passed.trace):
         if state and state != other:
             return f'; the failing run then has the state "{state}"' + (f', and the other "{other}"' if other else "")
