@@ -15,6 +15,7 @@ from fenceline.core.progress import Progress
 from fenceline.machines.protocol import Power
 from fenceline.machines.virtual.clock import VirtualClock
 from fenceline.machines.virtual.console_session import CommandChannel
+from fenceline.model.event import Uncharged
 from fenceline.model.load import dump_topology, load_topology
 from fenceline.model.saved_secrets import MissingSecretError
 from fenceline.observe.log import EventLog
@@ -84,6 +85,13 @@ def test_a_replay_pauses_at_a_time_and_at_an_event_and_stays_identical(lines):
     assert seen == [(2.25, 4), (3.0, 6)]
     assert debugger.pause_count == 2 and debugger.comparison.divergence == "" and debugger.comparison.is_complete
     assert "the same 8 events" in debugger.comparison.summary
+
+
+@pytest.mark.parametrize(("number", "pause"), [(2, (1.0, 2)), (3, (1.5, 3)), (5, (1.5, 3)), (9, (3.5, 7))])
+def test_an_event_is_a_line_of_the_log_even_if_a_busy_host_has_added_lines(lines, number, pause):
+    measured = Uncharged(t_ns=10**9, node="a", period_s=1.0, seconds=0.2).to_json()
+    debugger, seen = replay_until([*lines[:2], measured, measured, *lines[2:]], Breakpoint(number=number))
+    assert seen == [pause] and debugger.comparison.divergence == ""
 
 
 def test_a_divergence_is_reported(lines):

@@ -1288,9 +1288,14 @@ class ScenarioEnd(Event):
 # -- predicates --
 
 
+def is_repeatable_line(line: str) -> bool:
+    """Return whether a line of an events.jsonl is the same in two identical runs."""
+    return f'"{Uncharged.kind}"' not in line
+
+
 def repeatable_lines(event_log: str) -> list[str]:
     """Return the lines of the text of an events.jsonl that are the same in two identical runs."""
-    return [line for line in event_log.splitlines() if f'"{Uncharged.kind}"' not in line]
+    return list(filter(is_repeatable_line, event_log.splitlines()))
 
 
 def trace_hash(events: Iterable[Event]) -> str:

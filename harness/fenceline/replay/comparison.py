@@ -5,7 +5,7 @@ from __future__ import annotations
 import hashlib
 from collections.abc import Sequence
 
-from fenceline.model.event import Event, Uncharged
+from fenceline.model.event import Event, Uncharged, is_repeatable_line
 
 
 class TraceComparison:
@@ -18,7 +18,7 @@ class TraceComparison:
     """
 
     def __init__(self, saved: Sequence[str]) -> None:
-        self._saved = saved
+        self._saved = [(number, line) for number, line in enumerate(saved, 1) if is_repeatable_line(line)]
         self._digest = hashlib.sha256()
         self.count = 0
         self.events: list[Event] = []
@@ -31,13 +31,16 @@ class TraceComparison:
             return
         line = event.to_json()
         self.events.append(event)
-        if self.is_comparing and not self.divergence and line != self._saved[self.count]:
-            self.divergence = (
-                f"event {self.count + 1} differs from the saved run:\n  saved: {self._saved[self.count]}\n  now:   "
-                f"{line}"
-            )
+        number, saved = self._saved[self.count]
+        if self.is_comparing and not self.divergence and line != saved:
+            self.divergence = f"event {number} differs from the saved run:\n  saved: {saved}\n  now:   {line}"
         self.count += 1
         self._digest.update(line.encode() + b"\n")
+
+    def line_number(self, ahead: int = 0) -> int:
+        """Return the line of the saved log that has the last event so far, or the one that is ``ahead`` of it."""
+        count = min(self.count + ahead, len(self._saved))
+        return self._saved[count - 1][0] if count > 0 else 0
 
     @property
     def is_complete(self) -> bool:

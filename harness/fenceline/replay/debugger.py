@@ -26,7 +26,7 @@ class BreakpointError(FencelineError):
 
 @dataclass(frozen=True)
 class Breakpoint:
-    """Where to pause: at the virtual time ``t_ns``, or at the event ``number`` (from 1). With neither, never."""
+    """Where to pause: at the virtual time ``t_ns``, or at the log's line ``number`` (from 1). With neither, never."""
 
     t_ns: int | None = None
     number: int | None = None
@@ -97,10 +97,10 @@ class Debugger:
             BreakpointError: If it lies in the past.
         """
         is_time_past = break_at.t_ns is not None and break_at.t_ns < self.now_ns
-        is_event_past = break_at.number is not None and break_at.number <= self.comparison.count
+        is_event_past = break_at.number is not None and break_at.number <= self.comparison.line_number()
         if is_time_past or is_event_past:
             raise BreakpointError(
-                f"{break_at} is past: it is {self.now_ns / 1e9:.9f} s, after event {self.comparison.count}"
+                f"{break_at} is past: it is {self.now_ns / 1e9:.9f} s, after event {self.comparison.line_number()}"
             )
         self._breakpoint = break_at
         self._arm()
@@ -112,14 +112,14 @@ class Debugger:
             calendar.at(break_at.t_ns, lambda: self._pause() if self._breakpoint is break_at else None)
 
     def _on_event(self, event: Event) -> None:
-        before = self.comparison.count
+        before = self.comparison.line_number()
         self.comparison.add_event(event)
-        if self.comparison.count == before:
+        if (number := self.comparison.line_number()) == before:
             return  # the event is not part of the compared trace
         if not self._is_armed:
             self._is_armed = True
             self._arm()
-        if self._breakpoint.number == self.comparison.count:
+        if before < (self._breakpoint.number or 0) <= number:  # the lines in between are the host's measurements
             clock = self._pool.log.clock
             if clock.calendar.is_between_turns:  # no machine is executing
                 self._pause()

@@ -154,7 +154,7 @@ class Prompt:
         self._resume_until(debugger, Breakpoint(t_ns=debugger.now_ns + break_at.t_ns))
 
     def _next(self, debugger: Debugger, arguments: str) -> None:
-        self._resume_until(debugger, Breakpoint(number=debugger.comparison.count + int(arguments or 1)))
+        self._resume_until(debugger, Breakpoint(number=debugger.comparison.line_number(int(arguments or 1))))
 
     def _go(self, debugger: Debugger, arguments: str) -> None:
         self._resume_until(debugger, parse_breakpoint(arguments))

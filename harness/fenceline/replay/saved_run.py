@@ -18,7 +18,6 @@ from fenceline.core.project import Project, ini_words
 from fenceline.core.trust import ALLOW_EXECUTABLE
 from fenceline.machines.drivers import DRIVERS, is_repeatable, repeatable_driver
 from fenceline.machines.image.guest_image import ensure_image
-from fenceline.model.event import repeatable_lines
 from fenceline.model.host_access import image_paths, is_inside, named_folders, path_problem, project_files
 from fenceline.model.load import (
     TOPOLOGY_DIR,
@@ -78,7 +77,7 @@ def load_saved(folder: Path) -> SavedRun:
     try:
         check_hashes(folder)
         facts = read_run_facts(folder, for_replay=True)
-        lines = tuple(repeatable_lines(read_run_file(folder, "events.jsonl", MAX_EVENT_LOG_BYTES).decode()))
+        lines = tuple(read_run_file(folder, "events.jsonl", MAX_EVENT_LOG_BYTES).decode().splitlines())
     except (AlteredRunError, FormatError):
         raise
     except (OSError, ValueError) as error:
