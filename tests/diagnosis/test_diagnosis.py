@@ -9,6 +9,7 @@ from dataclasses import replace
 import pytest
 import yaml
 
+from fenceline.diagnosis.base import Diagnosis
 from fenceline.diagnosis.failure import failure_of
 from fenceline.diagnosis.new_lines import NewLines
 from fenceline.diagnosis.node_settings import NodeSettings
@@ -17,7 +18,7 @@ from fenceline.judge.timeline.intervals import Span
 from fenceline.model.event import Event
 from fenceline.report.explanation.account import explain
 from tests.corpus import DATA, causes
-from tests.judge.logs import A, B, ns
+from tests.judge.logs import A, B, Log, ns
 from tests.report.explanation.account_helpers import double_mount, saved
 
 CASES = yaml.safe_load((DATA / "causes.yaml").read_text())
@@ -72,6 +73,35 @@ def test_lines_of_unknown_software_rank_by_novelty_and_closeness(tmp_path):
     ]
     ranked = NewLines(replace(saved(tmp_path, double_mount()), lines=events), ns(9)).ranked(Span(), B, ["shop"])
     assert [line.data["line"] for line in ranked] == ["the licence has expired", "job 7 failed"]
+
+
+def with_lines(run, *lines):
+    events = [Event(ns(t), source, node, "log", {"level": "error", "line": text}) for t, node, source, text in lines]
+    return replace(run, lines=events)
+
+
+def test_a_cause_quotes_no_line_of_an_unrelated_program(tmp_path):
+    lines = (10, B, "cron", "job 7: no such file"), (11, B, "nginx", "bind failed")
+    failure = failure_of(with_lines(saved(tmp_path, double_mount()), *lines))
+    assert failure.complaint(Span(), B, ["nginx"]) == '; nginx on rs-02 logged "bind failed"'
+    assert failure.complaint(Span(), B, ["postgres"]) == ""
+
+
+def test_without_a_cause_the_opening_shows_what_is_new(tmp_path):
+    log = Log().baseline().ready(1).good(1, 20, A).ticks(0.1, 20, A, B).fault(9, "clock-drift", A)
+    log.events.append(Event(ns(12), "scenario", None, "step", {"text": "Then it works", "status": "failed"}))
+    lines = (2, A, "shop", "no such host"), (10, A, "shop", "no such host"), (11, A, "shop", "the licence has expired")
+    opening = explain(with_lines(saved(tmp_path, log.end(20)), *lines, (11, B, "cron", "no such file"))).opening
+    assert opening[1:] == (
+        "The run does not show the cause.",
+        'New since the cluster was healthy: shop on rs-01 logged "the licence has expired".',
+    )
+
+
+def test_the_last_of_two_active_faults_is_not_named_alone(tmp_path):
+    log = double_mount().fault(10, "clock-drift", B, id=2)
+    text = Diagnosis(failure_of(saved(tmp_path, log))).since_fault(ns(11))
+    assert "2.0 s after the fault (network-cut" in text and "1.0 s after the fault (clock-drift" in text
 
 
 def test_a_setting_comes_from_the_running_software_of_the_right_node(tmp_path):

@@ -149,21 +149,25 @@ class Diagnosis:
         """Return a clause on the last time that a ``survivor`` declared a ``node`` with power dead, or ""."""
         failure, history = self.failure, self.history
         for loss in reversed(member_losses(history)):
-            t_ns, record = loss.seen.t_ns, failure.fault_before(loss.seen.t_ns)
+            t_ns = loss.seen.t_ns
             if t_ns in failure.span and node in (None, loss.lost) and survivor in (None, loss.survivor):
-                since = Span(record.begin.t_ns if record else failure.span.start_ns, t_ns)
-                has_left = record is not None and loss.lost in record.impact.left
+                records = failure.faults_at(t_ns)
+                since = Span(records[0].begin.t_ns if records else failure.span.start_ns, t_ns)
+                has_left = any(loss.lost in record.impact.left for record in records)
                 was_off = any(off.span.touches(since) for off in history.off(loss.lost))
                 if not (has_left or was_off or history.boots(loss.survivor, Span(t_ns, failure.end_ns))):
                     return f"{loss.survivor} declared {loss.lost} dead{self.since_fault(t_ns)}"
         return ""
 
     def since_fault(self, t_ns: int) -> str:
-        """Return a phrase such as " 1.2 s after the fault (...)" for the moment ``t_ns``, or "" without a fault."""
-        record = self.failure.fault_before(t_ns)
-        if record is None or record.begin.t_ns > t_ns:
-            return ""
-        return f" {Span(record.begin.t_ns, t_ns).seconds:.1f} s after {self.failure.fault_name(record)}"
+        """Return a phrase such as " 1.2 s after the fault (...)" for the moment ``t_ns``, or "" without a fault.
+
+        Being the last does not make a fault the cause, so it names each to which the cluster may be reacting.
+        """
+        return " and".join(
+            f" {Span(record.begin.t_ns, t_ns).seconds:.1f} s after {self.failure.fault_name(record)}"
+            for record in self.failure.faults_at(t_ns)
+        )
 
     def running_nodes(self, t_ns: int) -> list[str]:
         """Return the nodes for services whose CPUs ran at ``t_ns``."""

@@ -10,7 +10,7 @@ from functools import cached_property
 
 from fenceline.core.clock import SECOND
 from fenceline.diagnosis.merged_log import fault_text
-from fenceline.diagnosis.new_lines import NewLines
+from fenceline.diagnosis.new_lines import NewLines, mentions
 from fenceline.diagnosis.node_settings import NodeSettings
 from fenceline.diagnosis.result_text import violations, worst_failover
 from fenceline.diagnosis.run_record import RunRecord
@@ -153,23 +153,43 @@ class Failure:
         return [line for line in lines if re.search(pattern, line.line)]
 
     def complaint(self, span: Span, node: str | None, terms: Collection[str] = ()) -> str:
-        """Return a clause that quotes the most telling new line (see ``NewLines.ranked``), or ""."""
-        return cited(first(self.new_lines.ranked(span, node, terms)))
+        """Return a clause that quotes the most telling new line (see ``NewLines.ranked``), or "".
 
-    def fault_before(self, t_ns: int) -> FaultRecord | None:
-        """Return the last fault that began until ``t_ns``, or None."""
-        return first(record for record in reversed(self.faults) if record.begin.t_ns <= t_ns + REPORT_DELAY_NS)
+        If there are ``terms``, the line must come from one of them or name it. Any other may be about something else.
+        """
+        lines = self.new_lines.ranked(span, node, terms)
+        return cited(first(line for line in lines if not terms or mentions(f"{line.source} {line.line}", terms)))
+
+    def faults_until(self, t_ns: int) -> list[FaultRecord]:
+        """Return the faults that began until ``t_ns``."""
+        return [record for record in self.faults if record.begin.t_ns <= t_ns + REPORT_DELAY_NS]
+
+    def suspects(self, span: Span, nodes: Collection[str | None]) -> list[FaultRecord]:
+        """Return the faults that can account for a harm on ``nodes`` during ``span``.
+
+        Of several, those count that did not hit only other nodes, and that were not healed early in ``span``. The
+        harm of a one-off fault, such as a kill, outlasts its healing.
+        """
+        records = self.faults_until(span.start_ns)
+        if len(records) > 1:
+            lasting = (
+                record
+                for record in records
+                if (record.healed_ns or FOREVER) > (span.start_ns if record.begin.once else span.scaled(0.5).end_ns)
+            )
+            records = [record for record in lasting if self.may_have_hit(record, nodes)]
+        return records
 
     def fault_behind(self, span: Span, nodes: Collection[str | None]) -> FaultRecord | None:
-        """Return the fault that can account for a harm on ``nodes`` during ``span``. None unless it is the only one.
-
-        Of several, those count that did not hit only other nodes, and that were not healed early in ``span``.
-        """
-        records = [record for record in self.faults if record.begin.t_ns <= span.start_ns + REPORT_DELAY_NS]
-        if len(records) > 1:
-            lasting = (record for record in records if (record.healed_ns or FOREVER) > span.scaled(0.5).end_ns)
-            records = [record for record in lasting if self.may_have_hit(record, nodes)]
+        """Return the only one of the ``suspects``, or None."""
+        records = self.suspects(span, nodes)
         return records[0] if len(records) == 1 else None
+
+    def faults_at(self, t_ns: int) -> list[FaultRecord]:
+        """Return the faults to which the cluster may be reacting at ``t_ns``, or else all that began before."""
+        earlier = [record for record in self.faults if record.begin.t_ns <= t_ns]
+        active = {id(cause.record) for cause in causes_of(self.history).active_at(t_ns)}
+        return [record for record in earlier if id(record) in active] or earlier
 
     def may_have_hit(self, record: FaultRecord, nodes: Collection[str | None]) -> bool:
         """Return whether a fault had one of ``nodes`` as a target, or had none, as a fault of a whole network."""

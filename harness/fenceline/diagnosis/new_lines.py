@@ -34,6 +34,11 @@ def sounds_like_error(text: str) -> bool:
     return bool(_COMPLAINT.search(text.replace("error output", "")))
 
 
+def mentions(text: str, terms: Collection[str]) -> bool:
+    """Return whether one of ``terms`` occurs in ``text``, in any case."""
+    return any(term.lower() in text.lower() for term in terms)
+
+
 class NewLines:
     """The lines of ``run`` whose pattern did not occur before ``healthy_until_ns``."""
 
@@ -71,7 +76,7 @@ class NewLines:
         text = line.line.partition(" | ")[0]
         if self._format.routine and re.search(self._format.routine, f"{line.source}: {text}"):
             return 0
-        is_from, is_about = (any(term.lower() in part.lower() for term in terms) for part in (line.source, text))
+        is_from, is_about = mentions(line.source, terms), mentions(text, terms)
         complains = line.level == "error" or sounds_like_error(text)
         alarm = 4 * bool(_REASON.search(text)) + 2 * complains + ((is_from or is_about) and bool(_WAIT.search(text)))
         return alarm and alarm + 2 * is_from + is_about

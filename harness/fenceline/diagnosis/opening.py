@@ -10,7 +10,7 @@ from fenceline.core.clock import SECOND
 from fenceline.diagnosis.advice import advice_for
 from fenceline.diagnosis.base import Cause, Diagnosis, listed
 from fenceline.diagnosis.connections import blamed_disruptions, connection_causes
-from fenceline.diagnosis.failure import TIMED_HARMS, Failure
+from fenceline.diagnosis.failure import TIMED_HARMS, Failure, cited
 from fenceline.diagnosis.observed_causes import ObservedCauses
 from fenceline.diagnosis.other_clients import OtherClients
 from fenceline.diagnosis.result_text import lead_text, violations
@@ -25,6 +25,8 @@ _MIN_SHARE, _MIN_EXPLAINED = 0.15, 0.4
 _MAX_NAMED = 3
 #: A shorter obstacle is just a state that the cluster passes through.
 _MIN_OBSTACLE_S = 0.5
+#: The log lines in an opening that names no cause.
+_MAX_QUOTED = 2
 _NOT_SHOWN = "The run does not show the cause"
 
 
@@ -43,7 +45,7 @@ def diagnose(failure: Failure) -> tuple[Cause | None, tuple[str, ...]]:
     except (ValueError, TypeError, LookupError, OverflowError) as error:  # the guests' logs may hold anything
         return None, (f"The search for the cause failed: {error!r}.",)
     if cause is None:
-        return None, (f"{_NOT_SHOWN}{_longest_phase(failure)}.",) if is_violated else ()
+        return None, (f"{_NOT_SHOWN}{_longest_phase(failure)}.", *_differences(failure)) if is_violated else ()
     label = ("Cause" if failure.harm else "Possible cause") if is_violated else "Longest wait"
     if not cause.settings or not (is_violated or is_near_budget(judgement)):
         return cause, (f"{label}: {cause.text}.",)
@@ -163,6 +165,16 @@ def _unannounced(failure: Failure, stack: Diagnosis) -> Iterator[Cause]:
             text + ("" if sent else failure.complaint(span, node, ["arp"])),
             stack.announcement_settings(),
         )
+
+
+def _differences(failure: Failure) -> Iterator[str]:
+    """Yield a sentence with the complaints that the nodes on the service's path had not logged while it was healthy."""
+    path = {failure.old_owner, failure.owner_at(failure.span.end_ns), *failure.problem.nodes} - {None}
+    others = set(failure.history.topology.service_nodes) - path if path else set()
+    lines = failure.new_lines.ranked(failure.span, terms=failure.service_terms if failure.service else ())
+    quoted = sorted([line for line in lines if line.node not in others][:_MAX_QUOTED], key=lambda line: line.t_ns)
+    if quoted:
+        yield f"New since the cluster was healthy: {''.join(map(cited, quoted)).removeprefix('; ')}."
 
 
 def _longest_phase(failure: Failure) -> str:

@@ -49,19 +49,20 @@ class KeepalivedDiagnosis(Diagnosis):
 
     def waits(self) -> Iterator[Wait]:
         failure, owner = self.failure, self.failure.old_owner
-        record = failure.fault_before(failure.outage.start_ns)
-        since = Span(record.begin.t_ns if record else failure.span.start_ns, failure.end_ns)
+        suspects = failure.suspects(failure.outage, [owner, *self._real_servers])
+        record = suspects[0] if len(suspects) == 1 else None
+        since = Span(suspects[0].begin.t_ns if suspects else failure.span.start_ns, failure.end_ns)
         until_takeover = Span(since.start_ns, first_ns(self._entered("MASTER", since)))
         hit = failure.nodes_hit_by(record) if record else set()
         on_real_servers = [each for each in failure.faults if self._affects_real_server(each)]
-        if record in on_real_servers:
-            yield from self._dead_real_server(since)
+        if suspects and all(each in on_real_servers for each in suspects):
+            yield from self._dead_real_server(since, record)
             return
         yield from self._unable_backups(until_takeover)
         yield from self._without_real_servers()
         yield from self._without_master()
         for other in (each for each in on_real_servers if each.span.overlaps(failure.outage)):
-            yield from self._dead_real_server(Span(other.begin.t_ns, failure.end_ns))
+            yield from self._dead_real_server(Span(other.begin.t_ns, failure.end_ns), other)
         has_left = first(event for event in failure.decisions("vrrp.state", since) if event.node == owner)
         check = first(self._failed_scripts(owner, since))
         if check and not has_left:
@@ -103,14 +104,14 @@ class KeepalivedDiagnosis(Diagnosis):
         affected = record.impact.lost | record.impact.ineligible | self.failure.nodes_hit_by(record)
         return not affected.isdisjoint(self._real_servers)
 
-    def _dead_real_server(self, since: Span) -> Iterator[Wait]:
+    def _dead_real_server(self, since: Span, record: FaultRecord | None) -> Iterator[Wait]:
         failure = self.failure
         if all(self.history.power_at(node, since.scaled(0.5).end_ns) != ON for node in self._real_servers):
             yield Wait(since, Cause("no-real-server", "no real server was running"), is_obstacle=True)
         director = failure.owner_at(since.end_ns) or failure.old_owner
         removed_ns = first_ns(failure.logged("(?:Removing|Disabling) service| is DOWN", director, since))
         checks = failure.settings.quote(_CONF, "delay_loop", "retry", "delay_before_retry", "TCP_CHECK")
-        fault = failure.fault_name(failure.fault_before(since.start_ns))
+        fault = failure.fault_name(record)
         text = f"the health check had not removed the real server after {fault}, so it still got requests"
         if removed_ns == FOREVER and all(
             self.history.power_at(node, since.end_ns) == ON for node in self._real_servers
@@ -209,6 +210,10 @@ class KeepalivedDiagnosis(Diagnosis):
                 yield Cause(
                     "failback", f"{node} came back with the higher priority, and preempted the master", settings
                 )
+        for master in self._entered("MASTER", failure.span)[-1:]:
+            if (owner := failure.old_owner) and self.history.power_at(owner, master.t_ns) != ON:
+                text = f"{owner} was not running, so {master.node} became master{self.since_fault(master.t_ns)}"
+                yield Cause("member-detection", text, self._instance("advert_int", "down_timer_adverts"))
         yield from self.why_two_owners()
 
     def why_two_owners(self) -> Iterator[Cause]:
@@ -216,7 +221,8 @@ class KeepalivedDiagnosis(Diagnosis):
         keys = "virtual_router_id", "vrrp_version", "version", "vrrp_mcast_group4"
         for master in self._entered("MASTER", span)[-1:]:
             node = str(master.node)
-            record = failure.fault_before(master.t_ns)
+            kills = (each for each in failure.faults_at(master.t_ns) if each.begin.fault == "daemon-kill")
+            record = first(each for each in kills if failure.may_have_hit(each, [failure.old_owner]))
             rejected = first(failure.logged("(?i)invalid|mismatch|bogus|wrong|not a unicast peer|unknown VRID"))
             if difference := failure.settings.difference(_CONF, *keys):
                 yield Cause(
@@ -224,7 +230,7 @@ class KeepalivedDiagnosis(Diagnosis):
                     "both directors became master, because they ignored each other's advertisements",
                     difference,
                 )
-            if record and record.begin.fault == "daemon-kill":
+            if record:
                 yield Cause(
                     "address-left", f"keepalived could not remove its address after {failure.fault_name(record)}"
                 )

@@ -77,7 +77,8 @@ class SentinelDiagnosis(Diagnosis):
         if "no-good-slave" in message:
             zeros = failure.settings.all(f"^{LIVE}", "replica-priority 0")
             settings = f"{zeros[0]} on {' and '.join(zero.node for zero in zeros)}" if zeros else ""
-            said = "" if zeros else failure.complaint(Span(failure.span.start_ns, failure.outage.start_ns), None)
+            before = Span(failure.span.start_ns, failure.outage.start_ns)
+            said = "" if zeros else failure.complaint(before, None, ["redis", "sentinel"])
             return Cause(
                 "no-candidate", f"Sentinel found no replica that it may promote{said or cited(line)}", settings
             )

@@ -20,8 +20,10 @@ class IscsiDiagnosis(Diagnosis):
         for lost in failure.logged("detected conn error", owner)[:1]:
             since = Span(lost.t_ns)
             off_ns = first_ns(self.history.of(PoweredOff, owner, since))
-            record = failure.fault_before(lost.t_ns)
+            nodes = [owner, *self.topology.nodes_with("storage")]
+            record = failure.fault_behind(Span(lost.t_ns, max(lost.t_ns, failure.end_ns)), nodes)
             blocked = Span(0, off_ns) & (record.span if record else since)
+            blocked &= Span(0, first_ns(failure.logged("is operational after recovery", owner, since)))
             failed_ns = first_ns(failure.logged("session recovery timed out", owner, since))
             has_failed = failed_ns in blocked
             text = f"I/O on {owner} waited for a lost iSCSI path{', and then failed' * has_failed}"

@@ -37,14 +37,14 @@ class Monitoring:
         ]
         if cib.is_known and failure.incident:
             for outage in failure.downtime:
-                record = failure.fault_before(outage.start_ns)
-                since_ns = record.begin.t_ns if record else outage.start_ns - SECOND
+                nodes = [failure.owner_at(outage.start_ns), *self._history.topology.nodes_with("storage")]
+                suspects = failure.suspects(outage, nodes)
+                since_ns = suspects[-1].begin.t_ns if suspects else outage.start_ns - SECOND
                 later = sorted((event for event in reactions if event.t_ns >= since_ns), key=lambda event: event.t_ns)
                 span = Span(outage.start_ns, min(first_ns(later), outage.end_ns, self._monitored_until_ns(outage)))
                 if span.length_ns <= 0:
                     continue
-                storage_hosts = self._history.topology.nodes_with("storage")
-                record = failure.fault_behind(span, [failure.owner_at(span.start_ns), *storage_hosts])
+                record = failure.fault_behind(span, nodes)
                 fault = failure.fault_name(record)
                 noticed = later[0].resource if later else ""
                 networks = self._history.topology.networks_with("service")
