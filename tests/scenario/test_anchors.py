@@ -106,7 +106,7 @@ def test_every_anchor_matches_an_event_of_one_node():
         'NODE logs "TEXT"': Event(1, "patroni", "rs-01", "log", {"line": "some TEXT here"}),
         "the replica is N blocks behind": Event(1, "agent", "rs-01", "drbd.oos", {"resource": "r0", "kib": 40}),
     }
-    assert set(events) == set(ANCHOR_EVENTS)
+    assert {*events, "NODE has a successor"} == set(ANCHOR_EVENTS)
     for words, event in events.items():
         assert anchor_predicate(words.replace("NODE", "rs-01").replace(" N ", " 10 "), str)(event)
         if "NODE" in words:
@@ -125,7 +125,10 @@ def test_every_anchor_matches_an_event_of_one_node():
 )
 def test_a_database_and_a_leader_are_promoted_too(kind, data, is_promotion):
     operation = {"service": "db", "client": 1, "key": 1, "value": 1, "sent_ns": 0} if "action" in data else {}
-    assert anchor_predicate("b is promoted", str)(Event(1, "client", "b", kind, data | operation)) is is_promotion
+    event = Event(1, "client", "b", kind, data | operation)
+    assert anchor_predicate("b is promoted", str)(event) is is_promotion
+    assert anchor_predicate("a has a successor", str)(event) is is_promotion
+    assert not anchor_predicate("b has a successor", str)(event)
 
 
 def test_the_text_of_a_log_line_is_no_pattern():

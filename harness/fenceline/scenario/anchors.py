@@ -58,6 +58,11 @@ def _promoted(node: str | None) -> Predicate:
     return lambda event: any(is_sign(event) for is_sign in signs)
 
 
+def _replaced(node: str) -> Predicate:
+    is_promotion = _promoted(None)
+    return lambda event: event.node not in (None, node) and is_promotion(event)
+
+
 def _logs(node: str, text: str) -> Predicate:
     return lambda event: isinstance(event, LoggedLine) and event.node == node and text in event.line
 
@@ -74,6 +79,7 @@ ANCHOR_EVENTS: dict[str, Callable[..., Predicate]] = {
     "NODE loses quorum": _event_of_kind("quorum", quorate=False),
     "NODE boots": _event_of_kind("agent.start"),
     "NODE is promoted": _promoted,
+    "NODE has a successor": _replaced,
     'NODE logs "TEXT"': _logs,
     "the replica is N blocks behind": lambda count: replica_behind(int(count or 0)),
 }

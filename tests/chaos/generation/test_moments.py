@@ -40,6 +40,14 @@ def test_a_boot_is_awaited_only_if_it_comes_within_the_episode():
     assert "node rs-01 boots" not in caused(quick, "power-off", {"node": "rs-01"}, at=20)
 
 
+@pytest.mark.parametrize("name", ["pgsql-patroni", "redis-sentinel", "pgsql-paf"])
+def test_only_the_loss_of_a_databases_primary_brings_a_successor(name):
+    topology = load_topology(name)
+    primary, replica, *_ = topology.preferred_nodes(next(iter(topology.services)))
+    assert f"node {primary} has a successor" in caused(topology, "power-off", {"node": primary})
+    assert not any("successor" in moment for moment in caused(topology, "power-off", {"node": replica}))
+
+
 def test_only_the_node_that_is_cut_off_loses_quorum():
     topology = load_topology("web-iscsi-3")
     node = topology.cluster_nodes[-1]

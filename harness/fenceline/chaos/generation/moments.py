@@ -78,4 +78,10 @@ def _moments(topology: Topology, service: str, reaction: _Reaction) -> tuple[str
     if any(kind.promotes for kind in storage_kinds_in(topology)):
         possible += [f"node {node} is promoted" for node in nodes[1:2] if node in reaction.taking_over]
         possible += [f"the replica is {blocks} blocks behind" for blocks in (1, 50) if reaction.is_replica_away]
+    elif reaction.taking_over and settings.active != "all" and _has_leader(topology, service):
+        possible.append(f"node {nodes[0]} has a successor")  # an election decides who that is
     return tuple(possible)
+
+
+def _has_leader(topology: Topology, service: str) -> bool:
+    return topology.is_replicated(service) or bool(topology.stack.leader_command)
