@@ -45,6 +45,7 @@ from fenceline.model.event import (
     EpisodeAction,
     EpisodeEnd,
     Event,
+    FaultBegin,
     FaultConfirmed,
     Healing,
     PoweredOff,
@@ -281,7 +282,14 @@ def saved_outcome(folder: Path) -> Outcome:
     verdict, reason = run.judgement.verdict, run.judgement.reason
     availability = availability_of(run.judgement)
     return Outcome(
-        verdict, reason, violated, str(folder), failovers=failovers, findings=findings, availability=availability
+        verdict,
+        reason,
+        violated,
+        str(folder),
+        failovers=failovers,
+        findings=findings,
+        availability=availability,
+        reaction=first_reaction(run.history),
     )
 
 
@@ -353,7 +361,8 @@ def last_failover(incidents: Sequence[Incident], events: Sequence[Event]) -> Fai
 
 def first_reaction(history: History) -> Reaction | None:
     """Return the first fencing, reboot or start of a resource since the first action, or None if there is none."""
-    actions = history.of(EpisodeAction)
+    actions = [(action.number, action.t_ns) for action in history.of(EpisodeAction)]
+    actions = actions or list(enumerate(begin.t_ns for begin in history.of(FaultBegin)))  # a scenario's
     if not actions:
         return None
     reactions = [(fencing.requested_ns, f"{fencing.node} was fenced") for fencing in fencings(history)]
@@ -361,8 +370,8 @@ def first_reaction(history: History) -> Reaction | None:
     reactions += [(stop.t_ns, f"{stop.node} shut down") for stop in filter(is_self_shutdown, history.of(PoweredOff))]
     for held in history.held_any(all_resource_keys(history.topology)):
         reactions.append((held.span.start_ns, f"{held.node} {describe_start(held.key)}"))
-    later = [reaction for reaction in reactions if reaction[0] >= actions[0].t_ns]
+    later = [reaction for reaction in reactions if reaction[0] >= actions[0][1]]
     if not later:
         return None
     at_ns, text = min(later, key=lambda reaction: reaction[0])
-    return Reaction([action.number for action in actions if action.t_ns <= at_ns][-1], text)
+    return Reaction([number for number, t_ns in actions if t_ns <= at_ns][-1], text)

@@ -21,13 +21,14 @@ from fenceline.model.run_folder import read_run_facts, reporting_bad_events
 from fenceline.model.saved_secrets import reveal
 
 
-def schedule_of_run(folder: Path) -> Schedule:
+def schedule_of_run(folder: Path, may_be_empty: bool = False) -> Schedule:
     """Return the faults of the run in ``folder`` as a schedule, with their original times.
 
     Steps that injected no fault are not included.
 
     Raises:
-        ScheduleError: If the folder has no run, its cluster never became ready, or no fault was injected.
+        ScheduleError: If the folder has no run, its cluster never became ready, or no fault was injected
+            and the schedule must not be empty.
         TopologyError: If its topology cannot be read.
     """
     try:
@@ -54,7 +55,7 @@ def schedule_of_run(folder: Path) -> Schedule:
         actions = tuple(_action(record, ready.t_ns, end_ns) for record in injected)
         actions = tuple(action for action in actions if action["fault"] in FAULTS)
         length_s = math.ceil((end_ns - ready.t_ns) / SECOND)
-    if not actions:
+    if not actions and not may_be_empty:
         raise ScheduleError(f"{folder}: no fault was injected in this run, so there is nothing to replay")
     # "given" has the topology's name and overrides from the scenario's Given step.
     given = facts.get("given") or {"topology": str((folder / "topology.yaml").absolute())}

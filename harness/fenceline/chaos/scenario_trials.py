@@ -12,12 +12,13 @@ from pathlib import Path
 from typing import IO
 
 from fenceline.chaos.episode import saved_outcome
-from fenceline.chaos.experiment import Trials
+from fenceline.chaos.experiment import OutOfTime, Trials
 from fenceline.chaos.outcome import Outcome
 from fenceline.chaos.schedule import Schedule, ScheduleError, dump_schedule
 from fenceline.core.clock import HOST_CLOCK
 from fenceline.host.process import signal_child
 from fenceline.model.verdict import Verdict
+from fenceline.report.explanation.commands import edit_options
 from fenceline.report.history import NAME
 
 
@@ -73,6 +74,18 @@ class ScenarioTrials(Trials):
             if self._is_scenario(schedule) and text not in self._outcomes and HOST_CLOCK.now() < self._deadline_s:
                 self._outcomes[text] = run_scenario(self._test, self._options_for(schedule), self._folder)
         return super().outcomes(schedules, can_wait)
+
+    def edited(self, left_out: Sequence[int], heal_at_s: float | None) -> Outcome:
+        """Return the outcome of the scenario with the changes of ``edit_options``.
+
+        Raises:
+            OutOfTime: If it is too late for the run.
+        """
+        if not (options := edit_options(left_out, heal_at_s)):
+            return self.outcomes([self._original])[0]
+        if HOST_CLOCK.now() >= self._deadline_s:
+            raise OutOfTime
+        return run_scenario(self._test, [*self._options_for(self._original), *options], self._folder)
 
     def wanted_by(self, study: Callable[[Trials], object]) -> list[Schedule]:
         return [schedule for schedule in super().wanted_by(study) if not self._is_scenario(schedule)]

@@ -77,6 +77,8 @@ class _Facts(BaseModel):
     start_delay_s: float = 0.0  # see ``fenceline.scenario.heartbeat_phase``
     phase_interval_s: float = 0.0  # that of the check that notices the first fault, if it exceeds the heartbeat's
     point_ns: int = 0  # when this run performed the action of a step "at every moment between ..."
+    left_out: list[int] = []  # the numbers of the steps that triage has left out
+    heal_at_s: float | None = None  # when triage has healed all faults, since the cluster was ready
     versions: dict[str, str | None] | None = None
     packages: dict[str, str] = {}  # in virtual time: the version of each package in the guests
     sha256: dict[str, str] = {}  # see ``run_hashes``

@@ -121,8 +121,11 @@ class AnchoredAction:
         log.line_listeners.append(self._listen)
 
     def _listen(self, event: Event) -> None:
-        if event.t_ns < self._armed_ns or not self._predicate(event):
-            return
+        if event.t_ns >= self._armed_ns and self._predicate(event):
+            self.fire(event)
+
+    def fire(self, event: Event) -> None:
+        """Take ``event`` for the one that the action waits for."""
         with self._lock:
             if self._thread is not None or self._is_disarmed:
                 return
@@ -219,6 +222,11 @@ class Anchors:
     def after_event(self, predicate: Predicate, delay: float, action: Callable[[], Any], what: str) -> None:
         """Run ``action`` ``delay`` seconds after the next event that satisfies ``predicate``."""
         self._actions.append(AnchoredAction(self._log, predicate, delay, action, what))
+
+    def after_past_event(self, event: Event, delay: float, action: Callable[[], Any], what: str) -> None:
+        """Run ``action`` ``delay`` seconds after ``event``, which is in the log already."""
+        self.after_event(lambda _: False, delay, action, what)
+        self._actions[-1].fire(event)
 
     def wait(self, within: float) -> None:
         """Wait at most ``within`` seconds for each action to finish.

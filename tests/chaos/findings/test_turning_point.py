@@ -20,7 +20,7 @@ def studied(actions, needed_s, failed=FAILED, passed=PASSED):
     schedule, trials, runs = parse_schedule({"topology": "web-iscsi", "actions": actions}, "a test"), Trials(), []
 
     def study(trials):
-        return turning_point(schedule, lambda outcome: outcome.failed, trials)
+        return turning_point(schedule, lambda outcome: outcome.failed and outcome.reason != "other", trials)
 
     for _ in range(10):
         for wanted in trials.wanted_by(study):
@@ -45,6 +45,11 @@ def test_a_reaction_that_only_the_failing_run_has_is_named():
     assert studied([HANG], 4, failed)[0].endswith("reacts differently: rs-01 was fenced")
     passed = Outcome(Verdict.PASS, "", reaction=Reaction(1, "rs-01 was fenced"))
     assert "fenced" not in studied([HANG], 4, failed, passed)[0]
+
+
+def test_another_failure_is_not_called_a_pass():
+    text, _ = studied([HANG], 4, passed=Outcome(Verdict.FAIL, "other"))
+    assert "healed 4 s after the last began, and the run fails differently with 3 s" in text
 
 
 def test_a_failure_may_be_inevitable_at_once():

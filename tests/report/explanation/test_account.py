@@ -87,10 +87,11 @@ def test_the_terminal_leads_with_the_harm_folds_what_passed_and_ends_with_comman
     lines = failure_text(saved(tmp_path, double_mount(), **facts)).splitlines()
     assert lines[0].startswith("FAIL: /srv/www was mounted on two nodes") and "PASS" not in "".join(lines)
     assert sum("checks passed, and" in line for line in lines) == 1
-    assert lines[-4:] == [
+    assert lines[-5:] == [
         "rerun: pytest 'a b.feature::test_x[web-2]' --fenceline-driver=virtual --fenceline-seed=7 "
         "--fenceline-release=bookworm --fenceline-repeat=2",
         f"replay: fenceline runs replay {tmp_path} --until {logs.ns(12.1) / 1e9:.3f}s",
+        f"triage: fenceline chaos triage {tmp_path}",
         f"logs: fenceline logs {tmp_path} --around 12.1s",
         f"open: fenceline open {tmp_path}",
     ]

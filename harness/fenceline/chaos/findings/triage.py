@@ -141,7 +141,7 @@ class Triage:
     Attributes:
         project_folders: The project's topology folders.
         known: The findings of earlier campaigns by their ids, whose reproducers are run again.
-        shrinks: False if the schedules stand for a scenario, whose steps need all of its faults.
+        shrinks: False if the schedules stand for a scenario: see ``scenario_experiments``.
     """
 
     episodes: Sequence[Episode]
@@ -229,7 +229,7 @@ class Triage:
         if self.baseline.accepts(original) or original.is_undiagnosed:
             return case
         if not self.shrinks:
-            return replace(case, is_minimal=True, is_shrunk=True, notes=["a step failed, so it is not shrunk"])
+            return replace(case, is_minimal=True, is_shrunk=True)
 
         siblings = {each.key for episode in case.episodes for each in episode.findings}
 

@@ -15,7 +15,7 @@ from fenceline.model.verdict import Verdict
 def turning_point(schedule: Schedule, recurs_in: Callable[[Outcome], bool], trials: Trials) -> str:
     """Return how soon after its last fault the failing ``schedule`` must be healed, to the second, or "".
 
-    It is "" if an action waits for a moment, or if a run neither passes nor has the failure.
+    It is "" if an action waits for a moment, or if a run neither passes nor fails.
 
     Raises:
         OutOfTime: If a run is missing.
@@ -27,22 +27,37 @@ def turning_point(schedule: Schedule, recurs_in: Callable[[Outcome], bool], tria
     ends_s = (
         failed.settled_s if each.lasts is None else (each.at or 0.0) + each.lasts - last_s for each in schedule.actions
     )
-    passed, passed_s, failed_s = None, 0, math.ceil(max(ends_s))
+
+    def run(seconds: int) -> Outcome:
+        return trials.outcomes([_healed_at(schedule, last_s + seconds)], can_wait=True)[0]
+
+    return latest_healing(failed, math.ceil(max(ends_s)), run, recurs_in)
+
+
+def latest_healing(
+    failed: Outcome, failed_s: int, run: Callable[[int], Outcome], recurs_in: Callable[[Outcome], bool]
+) -> str:
+    """Bisect the time of the healing, which came ``failed_s`` after the last fault in the run that ``failed``.
+
+    ``run`` repeats that run with another time. The result is that of ``turning_point``.
+    """
+    passed, passed_s = None, 0
     if not recurs_in(failed):
         return ""
     while failed_s - passed_s > 1:
         seconds = (passed_s + failed_s) // 2
-        (outcome,) = trials.outcomes([_healed_at(schedule, last_s + seconds)], can_wait=True)
+        outcome = run(seconds)
         if recurs_in(outcome):
             failed, failed_s = outcome, seconds
-        elif outcome.verdict is Verdict.PASS:
+        elif outcome.verdict in (Verdict.PASS, Verdict.FAIL):
             passed, passed_s = outcome, seconds
         else:
             return ""
     if passed is None:
         return f"it occurs even if all faults are healed {failed_s} s after the last began" if failed_s else ""
-    text = f"it occurs if all faults are healed {failed_s} s after the last began, and the run passes with {passed_s} s"
-    return text + _difference(failed, passed)
+    result = "fails differently" if passed.failed else "passes"
+    text = f"it occurs if all faults are healed {failed_s} s after the last began, and the run {result}"
+    return f"{text} with {passed_s} s{_difference(failed, passed)}"
 
 
 def _healed_at(schedule: Schedule, at_s: float) -> Schedule:

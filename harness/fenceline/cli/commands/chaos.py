@@ -211,7 +211,7 @@ def sample_soak(soak: Soak, pool: ClusterPool, outcome: Outcome) -> bool:
     return True
 
 
-def checked_schedule(args: argparse.Namespace, project: Project) -> Schedule:
+def checked_schedule(args: argparse.Namespace, project: Project, keeps_steps: bool = False) -> Schedule:
     """Return the schedule that ``args.schedule`` names, on the driver ``args.driver`` if that is given.
 
     Raises:
@@ -220,7 +220,7 @@ def checked_schedule(args: argparse.Namespace, project: Project) -> Schedule:
     from fenceline.chaos.schedule import check_schedule, topology_of
     from fenceline.model.named_files import is_yaml
 
-    schedule = load_schedule_or_run(args.schedule)
+    schedule = load_schedule_or_run(args.schedule, keeps_steps)
     file = Path(args.schedule) if is_yaml(Path(args.schedule)) else None
     # Check the actions before the topology's key, which only says that something has changed.
     topology = topology_of(schedule.model_copy(update={"topology_key": None}), project.topologies)
@@ -243,8 +243,10 @@ def note_other_defaults(schedule: Schedule) -> None:
         )
 
 
-def load_schedule_or_run(name: str) -> Schedule:
+def load_schedule_or_run(name: str, keeps_steps: bool = False) -> Schedule:
     """Load the schedule from the file or run folder ``name``. A scenario's run is converted to one.
+
+    With ``keeps_steps``, the caller runs that scenario itself, so it need not have a fault.
 
     Raises:
         ScheduleError: If it is neither.
@@ -267,9 +269,9 @@ def load_schedule_or_run(name: str) -> Schedule:
         with reading_run(file.parent):
             check_hashes(file.parent)
     is_saved = file == path or file.is_file()
-    schedule = load_schedule(file) if is_saved else schedule_of_run(path)
+    schedule = load_schedule(file) if is_saved else schedule_of_run(path, may_be_empty=keeps_steps)
     check_topology_path(schedule, file, project.topologies)
-    if is_saved:
+    if is_saved or keeps_steps:
         return schedule
     log_progress("the scenario's faults as a schedule (its other steps are left out):")
     for action in masked_schedule(schedule).actions:

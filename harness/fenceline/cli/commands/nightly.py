@@ -19,9 +19,10 @@ from typing import Any
 
 from fenceline.chaos.campaign import Campaign
 from fenceline.chaos.campaign_store import STORE_FILE, CampaignStore, Episode
-from fenceline.chaos.experiment import Experiment, ExperimentPlan, Trials
+from fenceline.chaos.experiment import Experiment, ExperimentPlan, OutOfTime, Trials
 from fenceline.chaos.findings.baseline import Baseline
 from fenceline.chaos.findings.finding import save_findings
+from fenceline.chaos.findings.scenario_experiments import ScenarioExperiments
 from fenceline.chaos.findings.triage import Triage, confirm
 from fenceline.chaos.generation.generator import ScheduleGenerator
 from fenceline.chaos.history import KnownFinding, open_chaos_history
@@ -31,7 +32,7 @@ from fenceline.chaos.results.allure import write_allure
 from fenceline.chaos.results.page import campaign_page
 from fenceline.chaos.results.summary import CampaignSummary, junit
 from fenceline.chaos.scenario_trials import ScenarioTrials
-from fenceline.chaos.schedule import SCHEDULE_FILE, Schedule, dump_schedule, parse_schedule, topology_of
+from fenceline.chaos.schedule import SCHEDULE_FILE, dump_schedule, parse_schedule, topology_of
 from fenceline.chaos.search.campaign import SearchCampaign, coverage_lines, searches_of
 from fenceline.chaos.topology_key import topology_key
 from fenceline.chaos.workers import process
@@ -60,8 +61,11 @@ from fenceline.core.paths import confined, replace_file
 from fenceline.core.project import Project, current_project
 from fenceline.diagnosis.result_text import violations
 from fenceline.diagnosis.run_record import load_run_record
+from fenceline.judge.timeline.fault_records import COMMAND, fault_records
+from fenceline.machines.drivers import is_repeatable
 from fenceline.model.documents import parse_yaml
 from fenceline.model.load import load_with_overrides, name_for_schedules
+from fenceline.model.run_folder import check_hashes
 from fenceline.model.topology import Topology
 from fenceline.model.variation import varied_changes
 from fenceline.replay.saved_run import trusted_test
@@ -169,9 +173,13 @@ def _check_resumption(store: CampaignStore, folder: Path, project: Project) -> N
 def triage(args: argparse.Namespace) -> int:
     """Run a schedule, triage its findings even if the baseline accepts them, and write the report."""
     project = current_project()
-    schedule = checked_schedule(args, project)
+    scenario = _scenario_to_repeat(args.schedule, project)
+    schedule = checked_schedule(args, project, keeps_steps=bool(scenario))
     folder = output_folder(project, args.output, "triage")
-    scenario_trials = _scenario_trials(args, project, schedule, confined(folder, "scenario"))
+    scenario_trials = None
+    if scenario:
+        test, pytest_arguments = scenario
+        scenario_trials = ScenarioTrials(test, schedule, pytest_arguments, confined(folder, "scenario"), args.time)
     trials = scenario_trials or Trials()
     begun, accepted = (
         datetime.now(UTC).isoformat(timespec="seconds"),
@@ -188,6 +196,7 @@ def triage(args: argparse.Namespace) -> int:
     interrupt_on_termination()
     log_progress(f"to resume: the same command with --output {folder}")
     plan = ExperimentPlan(schedule.driver, schedule.length, args.time)
+    experiments = _experiments_on(scenario_trials) if scenario_trials and is_repeatable(schedule.driver, None) else {}
     run_study(lambda trials: triage_of_run().study(trials), trials, folder, plan, args)
     if trials.wanted_by(lambda _: triage_of_run()):
         raise HostError("the time was over before the first run: raise --for")
@@ -196,6 +205,9 @@ def triage(args: argparse.Namespace) -> int:
         outcome = trials.outcomes([schedule])[0]
         print(f"{outcome.verdict}: {outcome.reason}\nIt did not fail again, so there is nothing to triage.")
         return INCONCLUSIVE
+    for case in cases:
+        if done := experiments.get(case.finding.key):
+            case.notes, case.turning_point = [*done.notes, *case.notes], done.turning_point
     baseline = replace(accepted, entries=())
     options = baselines.accept_options(project, folder, baseline.path)
     # A campaign cannot repeat a step, and would take its failure for fixed.
@@ -207,21 +219,33 @@ def triage(args: argparse.Namespace) -> int:
     return VIOLATED
 
 
-def _scenario_trials(
-    args: argparse.Namespace, project: Project, schedule: Schedule, folder: Path
-) -> ScenarioTrials | None:
-    """Return trials with all steps if ``args.schedule`` is the run of a scenario in which only steps failed."""
-    path = latest_run(project.runs) if args.schedule == LATEST else Path(args.schedule)
-    if not path.is_dir() or (path / SCHEDULE_FILE).exists():
+def _scenario_to_repeat(name: str, project: Project) -> tuple[str, list[str]] | None:
+    """Return pytest's test and options if ``name`` is the run of a scenario for which its faults cannot stand."""
+    path = latest_run(project.runs) if name == LATEST else Path(name)
+    if not (path / "events.jsonl").exists() or (path / SCHEDULE_FILE).exists():
         return None
+    project.check_outside(path)
     with reading_run(path):
+        check_hashes(path)
         run = load_run_record(path)
-    if {result.check for result in violations(run.judgement)} != {"steps"}:
+    checks = {result.check for result in violations(run.judgement)}
+    has_command = any(record.begin.fault == COMMAND for record in fault_records(run.history))
+    if checks != {"steps"} and not (checks and has_command):
         return None
     test = trusted_test(run.facts.get("origin", ""), project, path)
-    log_progress(f"only a step failed, so the whole scenario is repeated: {test}")
-    options = pytest_options(run.facts, run.history.topology.guest.release)
-    return ScenarioTrials(test, schedule, options, folder, args.time)
+    reason = "only a step failed" if checks == {"steps"} else "a step ran a command"
+    log_progress(f"{reason}, so the whole scenario is repeated: {test}")
+    return test, pytest_options(run.facts, run.history.topology.guest.release)
+
+
+def _experiments_on(trials: ScenarioTrials) -> dict[str, ScenarioExperiments]:
+    """Perform the experiments on each finding of the scenario, and return them by its key."""
+    experiments = {}
+    with contextlib.suppress(OutOfTime):
+        for finding in trials.edited((), None).findings:
+            experiments[finding.key] = ScenarioExperiments(finding, trials.edited)
+            experiments[finding.key].perform()
+    return experiments
 
 
 def run_study(

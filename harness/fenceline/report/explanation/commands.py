@@ -5,11 +5,13 @@ from __future__ import annotations
 import os
 import re
 import shlex
+from collections.abc import Sequence
 from pathlib import Path
 from typing import Any
 
 from fenceline.diagnosis.result_text import violations
 from fenceline.diagnosis.run_record import RunRecord
+from fenceline.model.verdict import Verdict
 
 _SCHEDULE_FILE = "schedule.yaml"
 
@@ -32,11 +34,18 @@ def pytest_options(facts: dict[str, Any], release: str) -> list[str]:
         options.append(f"--fenceline-time-scale={facts['time_scale']:g}")
     if "point_ns" in facts:  # the moment that this run chose for a step "at every moment between ..."
         options.append(f"--fenceline-point={facts['point_ns']}")
-    return options
+    return options + edit_options(facts.get("left_out", ()), facts.get("heal_at_s"))
+
+
+def edit_options(left_out: Sequence[int], heal_at_s: float | None) -> list[str]:
+    """Return the options with which pytest leaves steps out by their numbers, and heals all faults at a time."""
+    options = [f"--fenceline-without-step={number}" for number in left_out]
+    options += [] if heal_at_s is None else [f"--fenceline-heal-at={heal_at_s}"]
+    return options and ["-p", "fenceline.scenario.edited_scenario", *options]
 
 
 def next_commands(run: RunRecord) -> dict[str, str]:
-    """Return {purpose: shell command} for rerunning, replaying and opening ``run``, as far as each is possible."""
+    """Return {purpose: shell command} that rerun, replay, triage and open ``run``, as far as each is possible."""
     facts, folder = run.facts, _short_path(run.folder)
     at_ns = next((result.at_ns for result in violations(run.judgement) if result.at_ns), run.history.first_fault_ns)
     at_ns = min(at_ns, run.history.end_ns)
@@ -48,6 +57,8 @@ def next_commands(run: RunRecord) -> dict[str, str]:
         commands["rerun"] += [f"--fenceline-set={setting}" for setting in facts.get("variation", ())]
     if "trace_hash" in facts and not facts.get("reused"):  # only a run in virtual time has the hash of its trace
         commands["replay"] = ["fenceline", "runs", "replay", folder, "--until", f"{at_ns / 1e9:.3f}s"]
+        if run.judgement.verdict is Verdict.FAIL and run.history.has("fault.begin"):
+            commands["triage"] = ["fenceline", "chaos", "triage", folder]
     commands["logs"] = ["fenceline", "logs", folder, "--around", f"{run.seconds(at_ns):.1f}s"]
     commands["open"] = ["fenceline", "open", folder]
     return {purpose: shlex.join(command) for purpose, command in commands.items()}
