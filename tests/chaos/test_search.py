@@ -8,7 +8,7 @@ import pytest
 from fenceline.chaos.campaign_store import CampaignStore
 from fenceline.chaos.episode import settled_s
 from fenceline.chaos.history import SearchResult, open_chaos_history
-from fenceline.chaos.plan import Plan, PlanError, load_plan
+from fenceline.chaos.plan import Plan
 from fenceline.chaos.schedule import check_schedule
 from fenceline.chaos.search.campaign import SearchCampaign, coverage_lines, searches_of
 from fenceline.chaos.search.cases import Case, Search
@@ -123,12 +123,6 @@ def test_the_time_to_settle_ends_with_the_healing():
     assert settled_s([action, Healing(t_ns=4 * 10**9)]) == 3
     assert settled_s([action, EpisodeEnd(t_ns=3 * 10**9, schedule="", trace=[])]) == 2  # a violation has ended the run
     assert settled_s([action]) == settled_s([Healing(t_ns=10**9)]) == 0
-
-
-def test_the_shares_of_a_plan_cannot_exceed_its_time(tmp_path):
-    (tmp_path / "plan.yaml").write_text("topologies: [web-iscsi]\nsearch: 0.8\n")
-    with pytest.raises(PlanError, match="lower one to a sum of 1"):
-        load_plan(tmp_path / "plan.yaml")
 
 
 def test_a_damaged_result_is_tried_again(tmp_path):

@@ -79,7 +79,7 @@ class Plan(Strict):
     )
     time: Duration = Field(8 * 3600.0, gt=0, description="of the episodes and the triage together")
     triage: float = Field(0.25, ge=0, lt=1, description="the share of the time that is kept for triage")
-    search: float = Field(0.0, ge=0, le=1, description="the share of the time for the systematic search")
+    search: float = Field(0.25, ge=0, le=1, description="the share of the remaining time for the systematic search")
     length: Duration = Field(60.0, gt=0, le=3600, description="of one episode")
     seed: int = Field(0, ge=0)
     clusters: int = Field(1, ge=1, le=64, description="how many clusters run in parallel")
@@ -123,12 +123,6 @@ class Plan(Strict):
                 raise ValueError(f"vary: {name!r} is none of the plan's topologies, {', '.join(self.topologies)}")
             if math.prod(map(len, values.values())) > _MAX_VARIATIONS:
                 raise ValueError(f"vary.{name}: more than {_MAX_VARIATIONS} combinations; list fewer values")
-        return self
-
-    @model_validator(mode="after")
-    def _check_shares(self) -> Plan:
-        if self.search + self.triage > 1:
-            raise ValueError(f"search and triage ({self.triage:g}) are shares of the time: lower one to a sum of 1")
         return self
 
     def variations(self, topology: str) -> list[tuple[str, ...]]:

@@ -92,33 +92,28 @@ def nightly(args: argparse.Namespace) -> int:
     store = CampaignStore(folder, plan)
     store.check(project.topologies)
     _check_resumption(store, folder, project)
-    workers = _workers(args, plan.driver, history)
     interrupt_on_termination()
     given = {"baseline": args.baseline, "seed": args.seed, "alluredir": args.alluredir}
     options = "".join(f" --{name} {value}" for name, value in given.items() if value is not None)
     options += " --fail-on-open" * args.fail_on_open
     log_progress(f"{folder}: to resume: fenceline chaos nightly {args.plan}{options} --output {folder}")
     log_progress(f"topologies: {', '.join(plan.topologies)}")
-    episodes_plan = plan.model_copy(update={"time": plan.time * (1 - plan.triage - plan.search)})
-    campaign = Campaign(folder, episodes_plan, store, workers, generator_for, reap_dead, log_progress, on_stop=_on_stop)
     known, trials, triage = _known_findings(history), Trials(), None
     searches = searches_of(plan, generator_for, history) if plan.search else []
-    is_interrupted, is_complete = False, False
+    is_interrupted, is_complete, episodes_s = False, False, plan.time * (1 - plan.triage)
+
+    def run_episodes(kind: Callable[..., Campaign], share: float) -> None:
+        """Run a ``kind`` of episodes until that ``share`` of the time for all episodes is used."""
+        own_plan = plan.model_copy(update={"time": episodes_s * share})
+        workers = _workers(args, plan.driver, history)
+        kind(folder, own_plan, store, workers, generator_for, reap_dead, log_progress, on_stop=_on_stop).run()
+
     try:
-        campaign.run()
+        run_episodes(Campaign, 1 - plan.search)
         if searches:
-            SearchCampaign(
-                folder,
-                plan.model_copy(update={"time": plan.time * (1 - plan.triage)}),
-                store,
-                _workers(args, plan.driver, history),
-                None,
-                reap_dead,
-                log_progress,
-                on_stop=_on_stop,
-                searches=searches,
-                history=history,
-            ).run()
+            run_episodes(functools.partial(SearchCampaign, searches=searches, history=history), 1)
+            if store.elapsed_s < episodes_s:  # the search has run out of cases
+                run_episodes(Campaign, 1)
         triage = _triage_of(store, baseline, known, trials, project)
         triage_plan = ExperimentPlan(plan.driver, plan.length, plan.time * plan.triage, plan.disk, plan.hang_timeout)
         run_study(triage.study, trials, confined(folder, "triage"), triage_plan, args)
