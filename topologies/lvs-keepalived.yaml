@@ -16,7 +16,8 @@ networks:
 
 stack:
   kind: keepalived
-  advert_interval: 200ms
+  # At 200 ms, a congested link delays the advertisements enough to give the address two owners.
+  advert_interval: 1s
   transport: unicast
   # Over a link of their own, the loss of that one link would give the address two owners, or none.
   adverts_on: service

@@ -95,7 +95,7 @@ def test_a_failover_that_is_over_has_settled():
     assert waits_at(green().good(25, 40, B), 40) == []
 
 
-@pytest.mark.parametrize(("name", "seconds"), [("web-iscsi", 4.2), ("web-nfs-heartbeat", 5.0), ("lvs-keepalived", 3.6)])
+@pytest.mark.parametrize(("name", "seconds"), [("web-iscsi", 4.2), ("web-nfs-heartbeat", 5.0), ("lvs-keepalived", 6.0)])
 def test_the_quiet_time_outlasts_the_detection_of_a_lost_member(name, seconds):
     assert quiet_s(load_topology(name)) == pytest.approx(seconds)
 
