@@ -89,6 +89,19 @@ def test_the_first_pairs_begin_with_a_reaction_and_then_hit_the_followers():
     assert (str(first), second.target) == (HUNG, "the followers")
 
 
+def test_a_replaced_leader_meets_paused_followers_before_they_get_other_faults():
+    search, names = search_on(), []
+    while len(names) < 25:
+        names.append(search.next_case(()).name)
+        search.results[names[-1]] = result(has_reacted=names[-1] == HUNG)
+    assert all("on the leader" in name for name in (*names[:9], *names[12:24]))
+    assert [name for name in names if "+" in name] == [
+        f"{HUNG} + {pause} on the followers, amplified, the first released first"
+        for pause in ("service-hang pgsql", "daemon-hang patroni", "daemon-hang etcd")
+    ]
+    assert names[-1] == "service-hang pgsql on one follower"
+
+
 def test_a_state_that_was_seen_before_comes_last():
     firsts = [str(case.moves[0]) for case in remaining(with_results(search_on())) if len(case.moves) == 2]
     assert firsts.index("daemon-kill patroni on the leader") > firsts.index(CUT) > firsts.index(HUNG)

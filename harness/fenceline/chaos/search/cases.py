@@ -15,7 +15,7 @@ from functools import cached_property
 from fenceline.chaos.generation.generator import ScheduleGenerator
 from fenceline.chaos.history import SearchResult
 from fenceline.chaos.schedule import Action, Schedule
-from fenceline.chaos.search.moves import TARGETS, Move, amplifier, footprint_of, moves_of
+from fenceline.chaos.search.moves import LEADER, TARGETS, Move, amplifier, footprint_of, moves_of
 from fenceline.judge.settling import quiet_s
 
 #: The profile that a schedule of the search names.
@@ -76,7 +76,24 @@ class Search:
         )
 
     def _cases(self) -> Iterator[Case]:
-        """Yield the cases whose moves are known to take effect, after the moves alone."""
+        """Yield the cases, the most promising first."""
+        yield from sorted(self._known_cases(), key=self._stage)
+
+    def _stage(self, case: Case) -> int:
+        """Put the leader first, and then what can make a former leader act on stale knowledge.
+
+        That is to release it while its followers are paused. A leader that is fenced forgets what it knew.
+        """
+        *first, last = case.moves
+        is_pause = last.fault.endswith("-hang") and last.target == self.moves[-1].target != LEADER
+        is_pause &= self.generator.topology.fencing.method == "none"
+        if not first:
+            return 0 if last.target == LEADER or (is_pause and not case.is_amplified) else 2
+        is_replaced = first[0].target == LEADER and self.results[str(first[0])].has_reacted
+        return 1 if is_replaced and is_pause and case.is_released_first else 2
+
+    def _known_cases(self) -> Iterator[Case]:
+        """Yield the moves alone, and then the cases whose moves are known to take effect."""
         yield from (Case((move,)) for move in self.moves)
         alone = {move: result for move in self.moves if (result := self.results.get(str(move))) and result.took_effect}
         if self._can_amplify:

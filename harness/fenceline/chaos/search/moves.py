@@ -14,8 +14,9 @@ from fenceline.faults.parameters import DAEMON, DRBD_RESOURCE
 from fenceline.model.topology import Topology
 from fenceline.scenario.roles import assign_roles
 
+LEADER = "the leader"
 #: In this order a pair tries its second moves: after the first, it is the followers that have the service.
-TARGETS = ("the followers", "one follower", "the leader")
+TARGETS = ("the followers", "one follower", LEADER)
 #: For how long the replicas get nothing before the leader loses its power.
 _LAG_S = 5.0
 
@@ -50,7 +51,7 @@ def moves_of(generator: ScheduleGenerator) -> list[Move]:
     moves = []
     for target, nodes in _targets(topology, service).items():
         faults: list[tuple[str, Mapping[str, object]]] = []
-        if runs_everywhere or target == "the leader":
+        if runs_everywhere or target == LEADER:
             faults += [(name, {"service": service}) for name in ("service-hang", "service-kill")]
         for daemon in DAEMON.names_in(topology):
             faults += [(name, {"daemon": daemon}) for name in ("daemon-hang", "daemon-kill", "daemon-respawn-loop")]
@@ -66,7 +67,7 @@ def _targets(topology: Topology, service: str) -> dict[str, tuple[str, ...]]:
     if leader not in roles:
         leader, *others = ("the first node", "the second node", "the third node")
     followers = tuple(role for role in others if role in roles)
-    targets: dict[str, tuple[str, ...]] = {"the leader": (leader,)}
+    targets: dict[str, tuple[str, ...]] = {LEADER: (leader,)}
     if followers:
         targets["one follower"] = followers[:1]
     if len(followers) > 1:
