@@ -34,7 +34,9 @@ stack:
   token: 3s
   dc_deadtime: 2s
   resource_stickiness: 100
-  quorum: {policy: qdevice, device: arbiter, algorithm: ffsplit, device_timeout: 3s, sync_timeout: 9s, connect_timeout: 2s}
+  # With `stop`, a node whose link is back before its watchdog fires keeps running, while its peer considers it fenced.
+  quorum: {policy: qdevice, device: arbiter, algorithm: ffsplit, device_timeout: 3s, sync_timeout: 9s, connect_timeout: 2s,
+           without_quorum: suicide}
   resource_defaults: {failure-timeout: 30s}
   # Otherwise no monitor notices that a node has lost the service network.
   ping: {hosts: [client], rule: relocate, attempts: 1, timeout: 1s, monitor: 5s, dampen: 8s}

@@ -32,6 +32,14 @@ Feature: A Pacemaker cluster across two sites
     And "ledger" answers within 60 seconds
     And there is no split brain
 
+  Scenario: A node that was isolated briefly resets itself at once
+    Given the topology "ledger-stretched" is up and "ledger" is answering
+    When site B is isolated
+    And 9 seconds pass
+    And site B is restored
+    Then "ledger" stays on node a1 for 30 seconds
+    And no acknowledged record of "ledger" is lost
+
   Scenario: A slow and lossy link moves nothing
     Given the topology "ledger-stretched" is up and "ledger" is answering
     And the link between site A and site B has 20 ms latency
@@ -45,6 +53,7 @@ Feature: A Pacemaker cluster across two sites
     Given the topology "ledger-stretched" is up and "ledger" is answering, with
       """
       fencing: {method: ipmi, sbd: null}
+      stack: {quorum: {without_quorum: stop}}
       """
     And the invariant "failover budget" is expected to be violated
     And the invariant "lost member is fenced" is expected to be violated
@@ -59,6 +68,18 @@ Feature: A Pacemaker cluster across two sites
       | gone     |
       | lost     |
       | isolated |
+
+  @known_bad
+  Scenario: A node that regains its quorum before its watchdog fires is considered fenced while it runs
+    Given the topology "ledger-stretched" is up and "ledger" is answering, with
+      """
+      stack: {quorum: {without_quorum: stop}}
+      """
+    And the invariant "fence before takeover" is expected to be violated
+    When site B is isolated
+    And 9 seconds pass
+    And site B is restored
+    Then the invariant "fence before takeover" is violated within 30 seconds
 
   @known_bad
   Scenario: An arbitrator in a data centre is lost with it
@@ -91,6 +112,7 @@ Feature: A Pacemaker cluster across two sites
     Given the topology "ledger-stretched" is up and "ledger" is answering, with
       """
       fencing: {method: ipmi, sbd: null}
+      stack: {quorum: {without_quorum: stop}}
       """
     And the invariant "failover budget" is expected to be violated
     And the invariant "lost member is fenced" may also be violated
