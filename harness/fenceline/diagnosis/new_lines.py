@@ -18,7 +18,7 @@ _REASON = re.compile(
     r"no such|not found|does ?n.t exist|is missing|denied|not permitted|no space|in use|read-only|out of memory"
     r"|too many|invalid|unknown (?:dire|opti|vari|para|file|keyw)|unrecogni[sz]ed|syntax|pars(?:e|ing) |\bmismatch"
     r"|expired|corrupt|wrong|\bbad |is busy|not executable|authenticat|(?-i:[a-z]Error\b)|couldn't find|cannot assign"
-    r"|already been removed|insufficient",
+    r"|already been removed|insufficient|unexpected|held open|no \S+ entry",
     re.IGNORECASE,
 )
 _COMPLAINT = re.compile(
@@ -71,6 +71,11 @@ class NewLines:
             if line.t_ns in span and node in (None, line.node) and (score := self._score(line, terms)) > 0:
                 scored.setdefault(self._pattern(line), (score, line))
         return [line for _, line in sorted(scored.values(), key=lambda entry: -entry[0])]
+
+    def of_programs(self, span: Span, programs: Collection[str]) -> list[LoggedLine]:
+        """Return one line of each pattern that one of ``programs`` logged during ``span``, in time order."""
+        lines = (line for line in self._lines if line.t_ns in span and mentions(line.source, programs))
+        return list({self._pattern(line): line for line in lines}.values())
 
     def _score(self, line: LoggedLine, terms: Collection[str]) -> int:
         text = line.line.partition(" | ")[0]

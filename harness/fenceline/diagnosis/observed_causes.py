@@ -13,6 +13,8 @@ from fenceline.judge.timeline.node_states import OFF
 from fenceline.judge.timeline.resources import LEADER, resource_keys
 from fenceline.model.event import Request, events_of
 
+#: The name of the cause that says only where requests failed.
+REQUESTS_FAILED = "requests-failed"
 #: Settings of databases and file systems with which a write is acknowledged before it is on the disk.
 UNFLUSHED = (
     r"innodb.flush.log.at.trx.commit ?= ?[02]|(?:synchronous_commit|fsync)[ =:']+off|nobarrier|barrier=0|async|sync=0"
@@ -45,8 +47,8 @@ class ObservedCauses(Diagnosis):
                     f"nothing listened on port {ports[0][1]}" if is_closed else "requests failed" + self._error(span)
                 )
                 said = failure.complaint(Span(failure.span.start_ns, span.end_ns), node, failure.service_terms)
-                text = f"{node} had the address, but {state}{said or '; the reason was not found in its logs'}"
-                yield Wait(span, Cause("requests-failed", text))
+                text = f"{node} had the address, but {state}{said}"
+                yield Wait(span, Cause(REQUESTS_FAILED, text))
         for key in (key for key in keys if key[0] == "address"):
             for last in sorted(self.history.held(key), key=lambda held: held.span.end_ns)[-1:]:
                 if last.ended is Ended.RELEASED and abs(last.span.end_ns - failure.outage.start_ns) < SECOND:
@@ -60,7 +62,7 @@ class ObservedCauses(Diagnosis):
         for held in leaders:
             for span in times_of([held]) & failure.downtime:
                 text = f"{held.node} was the leader, but requests failed{self._error(span)}"
-                yield Wait(span, Cause("requests-failed", text))
+                yield Wait(span, Cause(REQUESTS_FAILED, text))
 
     def _error(self, span: Span) -> str:
         requests = events_of(Request, self.history.events_of("reply", "append"))

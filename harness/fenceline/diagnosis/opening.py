@@ -11,7 +11,7 @@ from fenceline.diagnosis.advice import advice_for
 from fenceline.diagnosis.base import Cause, Diagnosis, listed
 from fenceline.diagnosis.connections import blamed_disruptions, connection_causes
 from fenceline.diagnosis.failure import TIMED_HARMS, Failure, cited
-from fenceline.diagnosis.observed_causes import ObservedCauses
+from fenceline.diagnosis.observed_causes import REQUESTS_FAILED, ObservedCauses
 from fenceline.diagnosis.other_clients import OtherClients
 from fenceline.diagnosis.result_text import lead_text, violations
 from fenceline.judge.timeline.history import first, first_ns
@@ -47,6 +47,8 @@ def diagnose(failure: Failure) -> tuple[Cause | None, tuple[str, ...]]:
     if cause is None:
         return None, (f"{_NOT_SHOWN}{_longest_phase(failure)}.", *_differences(failure)) if is_violated else ()
     label = ("Cause" if failure.harm else "Possible cause") if is_violated else "Longest wait"
+    if is_violated and cause.name == REQUESTS_FAILED and not cause.settings:
+        return cause, (f"{label}: {cause.text}.", *_differences(failure, cause))
     if not cause.settings or not (is_violated or is_near_budget(judgement)):
         return cause, (f"{label}: {cause.text}.",)
     purpose = advice_for(cause, diagnoses_of(failure)).purpose
@@ -137,6 +139,10 @@ def _longest_wait(failure: Failure, diagnoses: list[Diagnosis]) -> Iterator[Caus
     large = [cause for cause in seconds if seconds[cause] > max(_MIN_SHARE * total_s, failure.down_s(unexplained))]
     large = sorted(large, key=lambda cause: -seconds[cause] * (2 if cause in obstacles else 1))[:_MAX_NAMED]
     named = [cause for cause in large if 2 * seconds[cause] > seconds[large[0]]]
+    rest = first(cause for cause in large if cause.name == REQUESTS_FAILED)
+    if rest and not is_over and obstacles.isdisjoint(large):
+        # The settings of the ordinary waits before it would not have ended the outage.
+        yield Cause(rest.name, f"for {seconds[rest]:.1f} s, {rest.text}")
     if sum(seconds[cause] for cause in named) > _MIN_EXPLAINED * total_s or obstacles.intersection(named):
         chain_of_causes = [*(cause for cause in triggers[:1] if cause not in named and seconds[cause]), *named]
         text = "; and ".join(f"for {seconds[cause]:.1f} s, {cause.text}" for cause in chain_of_causes)
@@ -167,13 +173,21 @@ def _unannounced(failure: Failure, stack: Diagnosis) -> Iterator[Cause]:
         )
 
 
-def _differences(failure: Failure) -> Iterator[str]:
-    """Yield a sentence with the complaints that the nodes on the service's path had not logged while it was healthy."""
-    path = {failure.old_owner, failure.owner_at(failure.span.end_ns), *failure.problem.nodes} - {None}
-    others = set(failure.history.topology.service_nodes) - path if path else set()
-    lines = failure.new_lines.ranked(failure.span, terms=failure.service_terms if failure.service else ())
-    quoted = sorted([line for line in lines if line.node not in others][:_MAX_QUOTED], key=lambda line: line.t_ns)
-    if quoted:
+def _differences(failure: Failure, cause: Cause | None = None) -> Iterator[str]:
+    """Yield a sentence with lines that the nodes on the service's path had not logged while it was healthy.
+
+    These are complaints that ``cause`` does not quote, or else whatever the cluster software has said.
+    """
+    history, span = failure.history, failure.span
+    path = {failure.old_owner, failure.owner_at(span.end_ns), *failure.problem.nodes} - {None}
+    others = set(history.topology.service_nodes) - path if path else set()
+    complaints = failure.new_lines.ranked(span, terms=failure.service_terms if failure.service else ())
+    remarks = failure.new_lines.of_programs(span, history.topology.stack.member_units(history.topology))
+    lines = [line for line in complaints if line.node not in others] or [
+        line for line in reversed(remarks) if line.node not in others
+    ]
+    unquoted = [line for line in lines if not (cause and cited(line) in cause.text)]
+    if quoted := sorted(unquoted[:_MAX_QUOTED], key=lambda line: line.t_ns):
         yield f"New since the cluster was healthy: {''.join(map(cited, quoted)).removeprefix('; ')}."
 
 

@@ -219,3 +219,23 @@ redis-full-resync:
 hung-balancer:
   names: ["on lb"]
   omits: ["monitor", "nginx"]
+strict-drops-traffic:
+  names: ["lb2 had the address", "setting firewall drop rule"]
+  omits: ["clock", "www1"]
+balancer-cannot-bind:
+  names: ["lb2 was in the FAULT state", "cannot bind socket"]
+  omits: ["Look at"]
+address-lists-differ:
+  names: ["unexpected ip number count"]
+  omits: ["path of VRRP"]
+no-replication-entry:
+  names: ["no pg_hba.conf entry for replication"]
+  omits: ["ttl", "not found"]
+interface-renamed:
+  names: ["nic=eth1", "tried no other node"]
+  omits: ["no recovery"]
+device-held-open:
+  names: ["held open"]
+wrong-binary:
+  names: ["AH00526"]
+  omits: ["standby=on"]

@@ -11,13 +11,13 @@ from fenceline.core.clock import SECOND
 from fenceline.diagnosis.base import Cause, Diagnosis, Wait, listed
 from fenceline.diagnosis.failure import cited
 from fenceline.diagnosis.merged_log import filled
-from fenceline.judge.timeline.fault_records import FaultRecord
+from fenceline.judge.timeline.fault_records import COMMAND, FaultRecord
 from fenceline.judge.timeline.history import first, first_ns, times_of
 from fenceline.judge.timeline.intervals import FOREVER, IntervalSet, Span
 from fenceline.judge.timeline.node_states import ON
 from fenceline.judge.timeline.resources import vip_key
 from fenceline.model.addressing import device
-from fenceline.model.event import Decision
+from fenceline.model.event import Decision, Reply
 
 _CONF, _OWN_NAMES = "keepalived.conf", "config.keepalived"
 #: A command that means the same to keepalived as to a shell.
@@ -109,6 +109,8 @@ class KeepalivedDiagnosis(Diagnosis):
         if all(self.history.power_at(node, since.scaled(0.5).end_ns) != ON for node in self._real_servers):
             yield Wait(since, Cause("no-real-server", "no real server was running"), is_obstacle=True)
         director = failure.owner_at(since.end_ns) or failure.old_owner
+        if director != failure.old_owner and not self._has_forwarded(director):
+            return  # the new director may itself be what fails
         removed_ns = first_ns(failure.logged("(?:Removing|Disabling) service| is DOWN", director, since))
         checks = failure.settings.quote(_CONF, "delay_loop", "retry", "delay_before_retry", "TCP_CHECK")
         fault = failure.fault_name(record)
@@ -124,6 +126,11 @@ class KeepalivedDiagnosis(Diagnosis):
         )
         if persistence := failure.settings.quote(_CONF, "persistence_timeout", "inhibit_on_failure"):
             yield Wait(since, Cause("persistence", "clients stayed bound to the failed real server", persistence))
+
+    def _has_forwarded(self, director: str | None) -> bool:
+        """Return whether a client got a reply since ``director`` took the address."""
+        taken_ns = first_ns(event for event in self._entered("MASTER", self.failure.span) if event.node == director)
+        return any(reply.ok for reply in self.history.of(Reply, during=Span(taken_ns)))
 
     def _without_real_servers(self) -> Iterator[Wait]:
         """Yield the time in which the last master forwarded nothing, because its checks had removed real servers."""
@@ -149,10 +156,13 @@ class KeepalivedDiagnosis(Diagnosis):
             check = last and first(reversed(self._failed_scripts(node, Span(last.t_ns - SECOND, until.end_ns))))
             script = self._script(check.check, "script", node=node) if check else ""
             if last and "FAULT" in last.line:
-                why = failure.logged("VRRP_Script|down|track", node, Span(last.t_ns - SECOND, last.t_ns))[-1:]
-                causes.append(
-                    Cause("backup-in-fault", f"the backup {node} was in the FAULT state{cited(first(why))}", script)
-                )
+                why = cited(first(reversed(failure.logged("down|track", node, Span(last.t_ns - SECOND, last.t_ns)))))
+                why = filled('; keepalived on {node} logged "{line}"', check) if check else why
+                # A check that fails with its application is right.
+                daemon = self.topology.services[failure.service].daemon
+                said = failure.complaint(failure.span, node, [daemon.name]) if daemon else ""
+                text = f"the backup {node} was in the FAULT state{why}{said}"
+                causes.append(Cause("backup-in-fault", text, "" if said else script))
             elif last and check and last.line.startswith("Starting"):
                 causes.append(
                     Cause(
@@ -223,7 +233,8 @@ class KeepalivedDiagnosis(Diagnosis):
             node = str(master.node)
             kills = (each for each in failure.faults_at(master.t_ns) if each.begin.fault == "daemon-kill")
             record = first(each for each in kills if failure.may_have_hit(each, [failure.old_owner]))
-            rejected = first(failure.logged("(?i)invalid|mismatch|bogus|wrong|not a unicast peer|unknown VRID"))
+            rejected = cited(first(failure.logged("(?i)invalid|mismatch|bogus|wrong|not a unicast peer|unknown VRID")))
+            rejected = rejected or failure.complaint(Span(span.start_ns, master.t_ns), node, ["keepalived"])
             if difference := failure.settings.difference(_CONF, *keys):
                 yield Cause(
                     "instances-differ",
@@ -245,12 +256,13 @@ class KeepalivedDiagnosis(Diagnosis):
             if stray := first(peer for peer in peers if has_all_sources and peer.text not in addresses):
                 deaf = f"the directors did not hear each other, because the peer of {stray.node} is no director"
                 yield Cause("wrong-peer", deaf, f"the unicast_peer {stray} on {stray.node}")
-            is_brief = record and record.begin.targets and record.span.end_ns <= span.end_ns + 5 * SECOND
+            faults = [each for each in failure.faults_at(master.t_ns) if each.begin.fault != COMMAND]
+            is_brief = all(each.begin.targets and each.span.end_ns <= span.end_ns + 5 * SECOND for each in faults)
             settings = self._instance("advert_int") if is_brief else f"the path of VRRP packets to {node}"
             yield Cause(
                 "advertisements-missed",
-                f"{text}, while the old master kept the address{cited(rejected)}",
-                "" if rejected else settings,
+                f"{text}, while the old master kept the address{rejected}",
+                settings if faults and not rejected else "",
             )
 
     def why_not_moved(self) -> Iterator[Cause]:

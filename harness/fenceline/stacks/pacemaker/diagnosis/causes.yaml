@@ -138,7 +138,7 @@ operation-failed:
 stop-incomplete: {}
 started-outside-cluster: {}
 no-recovery:
-  purpose: That policy leaves a failed resource to an administrator.
+  purpose: After an invalid configuration, or with such a policy, a failed resource waits for a cleanup.
   try:
   - {"*.on-fail": restart, services.$service.recovery: restart, "*.stonith-enabled": true}
 retried-in-place: &threshold

@@ -173,7 +173,7 @@ class ServiceResources:
                 cause = self.failed_operation(span, event)
                 yield Cause(
                     joined("no-recovery", cause.name),
-                    f"Pacemaker attempted no recovery after {cause.text}",
+                    f"Pacemaker {'attempted no recovery' if policy else 'tried no other node'} after {cause.text}",
                     listed(policy, cause.settings),
                 )
         nodes = sorted(cib.online_nodes(), key=lambda node: node == self._failure.old_owner)
@@ -183,9 +183,9 @@ class ServiceResources:
                 name = self._failure.service if resources is placement.together else f"its dependency {resources[0]}"
                 named = list(filter(None, reasons))[:2]
                 text = f"the scheduler had no node for {name}, because {', and '.join(cause.text for cause in named)}"
-                yield Cause(
-                    joined(*sorted(cause.name for cause in named)), text, listed(*(cause.settings for cause in named))
-                )
+                # The reason for which the service left its owner does not explain why no other node took it.
+                settings = named[0].settings and listed(*(cause.settings for cause in named))
+                yield Cause(joined(*sorted(cause.name for cause in named)), text, settings)
 
     def why_not_on(self, placement: Placement, node: str, t_ns: int) -> Iterator[Cause]:
         """Like ``Placement.why_not_on``, but name the failure behind a fail count."""
