@@ -35,7 +35,7 @@ def events(failed=CHECK):
 
 
 def failure(finding=SLOW, text=CHECK):
-    return Outcome(Verdict.FAIL, "", ("steps",), folder=text, findings=(finding,))
+    return Outcome(Verdict.FAIL, "", (finding.violations[0].invariant,), folder=text, findings=(finding,))
 
 
 def studied(web, run, finding=SLOW):
@@ -65,6 +65,19 @@ def test_the_needed_step_and_the_turning_point_are_found(web):
 )
 def test_only_the_same_failure_makes_a_step_needless(web, other, note):
     assert studied(web, lambda left_out, _: other if 3 in left_out else failure()).notes[1] == note
+
+
+@pytest.mark.parametrize(("seconds", "verb"), [(15.51, "not needed"), (3.0, "needed")])
+def test_a_wrong_diagnosis_does_not_confirm_itself(web, seconds, verb):
+    blamed = Finding((Violation("failover budget", "over-budget", 15.49),), "real-server-detection")
+    other = Finding((Violation("failover budget", "over-budget", seconds),), "requests-failed")
+
+    def run(left_out, _):
+        return Outcome(Verdict.PASS, "") if 3 in left_out else failure(other if left_out else blamed)
+
+    found = studied(web, run, blamed)
+    assert found.notes[0].startswith(f"{verb}: {DROP}")
+    assert found.smaller == (None if verb == "needed" else (CHECK, other))
 
 
 def test_a_step_that_fails_without_any_fault_blames_none(web):

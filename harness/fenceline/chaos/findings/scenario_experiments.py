@@ -20,6 +20,9 @@ from fenceline.judge.verdict import load_run
 from fenceline.model.event import AnchorFired, FaultBegin, Healing, Step
 from fenceline.model.verdict import Verdict
 
+#: Two harms whose durations differ by less than this share are taken for the same.
+_SAME_HARM = 0.1
+
 
 def _history_of(outcome: Outcome) -> History:
     return History(*load_run(Path(outcome.folder)))
@@ -60,6 +63,7 @@ class ScenarioExperiments:
             ready. It raises ``OutOfTime``.
         history_of: Reads the log of a run.
         notes: What ``perform`` has shown about the steps, and ``turning_point`` about the time.
+        smaller: The folder and the finding of the run without the needless steps, if there are any.
     """
 
     finding: Finding
@@ -67,14 +71,29 @@ class ScenarioExperiments:
     history_of: Callable[[Outcome], History] = _history_of
     notes: list[str] = field(default_factory=list)
     turning_point: str = ""
+    smaller: tuple[str, Finding] | None = None
 
     def perform(self) -> None:
         """Run as many of the experiments as there is time for."""
         with contextlib.suppress(OutOfTime):
             self.turning_point = self._find_turning_point(self._find_idle_steps())
 
+    def _same_in(self, outcome: Outcome) -> Finding | None:
+        """Return the finding with the same cause, or with an equally long harm, since a diagnosis may be wrong."""
+        harm = self.finding.violations[0]
+        return first(
+            finding
+            for finding in outcome.all_findings
+            for each in finding.violations
+            if finding.repeats(self.finding)
+            or (
+                (each.invariant, each.kind) == (harm.invariant, harm.kind)
+                and abs(each.seconds - harm.seconds) < _SAME_HARM * harm.seconds
+            )
+        )
+
     def _recurs_in(self, outcome: Outcome) -> bool:
-        if not any(each.repeats(self.finding) for each in outcome.all_findings):
+        if self._same_in(outcome) is None:
             return False
         if self.finding.violations[0].invariant != "steps":
             return True
@@ -92,6 +111,7 @@ class ScenarioExperiments:
             outcome = self.run([*idle, number], None)
             if self._recurs_in(outcome):
                 idle.append(number)
+                self.smaller = outcome.folder, self._same_in(outcome) or self.finding
                 self.notes.append(f"not needed: {text}")
             elif outcome.verdict in (Verdict.PASS, Verdict.FAIL):
                 result = "fails differently" if outcome.failed else "passes"

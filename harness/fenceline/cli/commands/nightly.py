@@ -31,6 +31,7 @@ from fenceline.chaos.profile import load_profile
 from fenceline.chaos.results.allure import write_allure
 from fenceline.chaos.results.page import campaign_page
 from fenceline.chaos.results.summary import CampaignSummary, junit
+from fenceline.chaos.run_to_schedule import schedule_of_run
 from fenceline.chaos.scenario_trials import ScenarioTrials
 from fenceline.chaos.schedule import SCHEDULE_FILE, dump_schedule, parse_schedule, topology_of
 from fenceline.chaos.search.campaign import SearchCampaign, coverage_lines, searches_of
@@ -203,6 +204,10 @@ def triage(args: argparse.Namespace) -> int:
     for case in cases:
         if done := experiments.get(case.finding.key):
             case.notes, case.turning_point = [*done.notes, *case.notes], done.turning_point
+            if done.smaller:
+                case.folder, finding = done.smaller
+                case.finding = replace(finding, topology=case.finding.topology)
+                case.schedule = schedule_of_run(Path(case.folder), may_be_empty=True)
     baseline = replace(accepted, entries=())
     options = baselines.accept_options(project, folder, baseline.path)
     # A campaign cannot repeat a step, and would take its failure for fixed.
