@@ -66,7 +66,10 @@ Feature: Mistakes in keepalived setups
 
   @known_bad
   Scenario: CPU overload for more than three advertisements gives the VIP two owners
-    Given the topology "lvs-keepalived" is up and "web" is answering
+    Given the topology "lvs-keepalived" is up and "web" is answering, with
+      """
+      stack: {advert_interval: 200ms}
+      """
     And the invariant "single VIP owner" is expected to be violated
     And the invariant "fence before takeover" is expected to be violated
     And an outage of "web" is expected: its address is on two nodes
