@@ -30,6 +30,8 @@ Feature: IPv6 service addresses
     Given the topology "haproxy-keepalived" is up and "web" is answering, with
       """
       networks: {service: {subnet6: "fd00:71::/64"}}
+      # Otherwise the master that stays may never hear of the other, and the router keeps that one's MAC address.
+      stack: {extra: {global_defs: {vrrp_higher_prio_send_advert: "true"}}}
       services:
         web:
           group:
