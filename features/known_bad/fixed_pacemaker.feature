@@ -1,0 +1,27 @@
+Feature: Further defects of Pacemaker that a later Debian package has fixed
+  Each defect has a scenario that reproduces it on Debian 12, the default release. Its control has the same cluster and
+  the same faults on a release whose package contains the fix. The commits are those of github.com/ClusterLabs/pacemaker.
+
+  # Fixed by cdbfab0858 and 86de9621e2, in 2.1.6. Every attempt times out during priority-fencing-delay.
+  @known_bad @fencing
+  Scenario: The priority fencing delay uses up the fencing timeout
+    Given the topology "web-iscsi" is up and "web" is answering, with
+      """
+      fencing: {timeout: 10s, delay: {}, priority_delay: 15s}
+      services: {web: {meta: {priority: 10}}}
+      """
+    And the invariant "failover budget" is expected to be violated
+    And the invariant "lost member is fenced" may also be violated
+    When the power of the active node is cut
+    Then the invariant "failover budget" is violated within 45 seconds
+
+  @control @fencing
+  Scenario: The priority fencing delay is added to the fencing timeout
+    Given the topology "web-iscsi" is up and "web" is answering, with
+      """
+      guest: {release: trixie}
+      fencing: {timeout: 10s, delay: {}, priority_delay: 15s}
+      services: {web: {meta: {priority: 10}}}
+      """
+    When the power of the active node is cut
+    Then "web" relocates to the standby within 30 seconds
