@@ -40,3 +40,22 @@ Feature: Further defects of Patroni 3.0.2 that a later Debian package has fixed
     And a switchover of "pgsql" to the standby is requested
     And all scheduled steps have run within 30 seconds
     Then "pgsql" answers within 60 seconds
+
+  # Fixed by 6d65aa31, in 4.0.0. Patroni drops the slot of a member when its key expires, and the primary removes the WAL
+  # that the member needs. archive_timeout stands in for a load that fills WAL segments.
+  @known_bad
+  Scenario: A replica that was away cannot follow, because its slot was dropped
+    Given the topology "pgsql-patroni" is up and "pgsql" is answering, with
+      """
+      stack:
+        parameters:
+          {wal_keep_size: 16MB, checkpoint_timeout: 30s, archive_mode: "on", archive_command: /bin/true, archive_timeout: 12s}
+      """
+    And the invariant "failover budget" is expected to be violated
+    When the cluster software of the second standby is stopped
+    And 60 seconds pass
+    And the cluster software of the second standby is started again
+    And 15 seconds pass
+    And the cluster software of the standby is stopped
+    And 62 seconds pass
+    Then no failover occurs
