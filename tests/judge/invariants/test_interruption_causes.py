@@ -945,6 +945,24 @@ def test_anti_colocation_may_displace_a_service(case, targets, impact, web, verd
     assert result.verdict is verdict, result.reason
 
 
+@pytest.mark.parametrize(("banned", "verdict"), [("app", PASS), ("cache", FAIL)])
+def test_a_service_makes_room_for_one_that_an_earlier_ban_leaves_no_other_node(banned, verdict):
+    raw = load_topology("services-3").model_dump(mode="json", exclude_unset=True)
+    raw["services"]["app"]["apart_from"] = ["web"]
+    log = Log(parse_topology(raw, "a test"))
+    set_service = start_members(log)
+    set_service(0.2, "web", "node1")
+    set_service(0.2, "app", "node2")
+    log.ready(1).fault(5, "ban", "node3", impact=Impact(ineligible_for=frozenset({(banned, "node3")})))
+    log.fault(10, "standby", "node2", id=2, impact=Impact(ineligible=frozenset({"node2"})))
+    set_service(11, "app", "node2", False)
+    set_service(12, "web", "node1", False)
+    set_service(13, "web", "node3")
+    set_service(14, "app", "node1")
+    result = end_and_check(log)
+    assert result.verdict is verdict, result.reason
+
+
 @pytest.mark.parametrize(
     ("avoids", "arrives_on", "verdict"),
     [({"app": ["web"]}, "node2", PASS), ({}, "node2", FAIL), ({"app": ["web"]}, "node3", FAIL)],

@@ -205,6 +205,8 @@ def _displacing_services(history: History, interruption: Interruption) -> Iterat
         for move in (move for move in interruptions_during(history, name, interruption.span) if move.new_owner == node):
             faults = list(faults_behind(history, move))
             others = set(topology.preferred_nodes(name)) - {move.old_owner}
+            active = faults_during(history, Span(move.start_ns, move.start_ns))
+            others -= {other for other in others for record in active if record.impact.bars(name, other)}
             eligible = {other for other in others if not any(cause.displaces(name, other) for cause in faults)}
             if any(cause.is_move_to(name, node) for cause in faults) or (faults and eligible == {node}):
                 yield name
