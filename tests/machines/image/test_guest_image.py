@@ -460,3 +460,19 @@ def test_compressed_modules_of_a_newer_release_become_plain(tmp_path):
     subprocess.run(["dpkg-deb", "-x", deb, tmp_path / "out"], check=True)
     assert [path.name for path in (tmp_path / "out").rglob("*.ko*")] == ["drbd.ko"]
     assert (tmp_path / "out/usr/lib/modules/6.12/kernel/drbd.ko").read_bytes() == b"a module"
+
+
+def test_the_release_script_finds_a_kernel_that_has_a_package_of_its_own(tmp_path):
+    package = tmp_path / "package"
+    (package / "usr/lib/modules/7.2").mkdir(parents=True)
+    (package / "usr/lib/modules/7.2/vmlinuz").write_bytes(b"a kernel")
+    (package / "DEBIAN").mkdir()
+    (package / "DEBIAN/control").write_text(
+        "Package: linux-binary-7.2\nVersion: 1\nArchitecture: all\nMaintainer: x <x@y.z>\nDescription: x\n"
+    )
+    for folder in ("fenceline-debs", "boot"):
+        (tmp_path / folder).mkdir()
+    deb = tmp_path / "fenceline-debs/linux-binary-7.2_1_all.deb"
+    subprocess.run(["dpkg-deb", "-b", package, deb], check=True, capture_output=True)
+    subprocess.run(["sh", rootfs.release_script("sid")], cwd=tmp_path, check=True)
+    assert [path.read_bytes() for path in tmp_path.glob("boot/vmlinuz-*")] == [b"a kernel"]

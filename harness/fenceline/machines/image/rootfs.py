@@ -322,6 +322,7 @@ def _prepare_inputs(inputs: Path, guest: Guest, packages: PackageList) -> tuple[
                 ]
         install += [
             'DEBIAN_FRONTEND=noninteractive chroot "$root" sh -c \'exec apt-get -o APT::Sandbox::User=root '
+            "-o Dpkg::Options::=--force-confold "  # the recipe has changed some configuration files
             "-y -q --allow-downgrades --no-install-recommends install /fenceline-added/*.deb'",
             'rm -rf "$root/fenceline-added"',
         ]
@@ -373,8 +374,11 @@ mkdir "$root/fenceline-debs"
 for name in {" ".join(extract)}; do
     real=$(chroot "$root" apt-cache depends "$name" |
         sed -n 's/^ *Depends: \\(linux-image-[0-9].*\\)/\\1/p')
-    chroot "$root" sh -c 'cd /fenceline-debs && exec apt-get -o APT::Sandbox::User=root download "$1"' \\
-        download "${{real:-$name}}"
+    # In sid, that dependency is empty too, and names the packages with the kernel and its modules.
+    parts=$(chroot "$root" apt-cache depends "${{real:-$name}}" |
+        sed -nE 's/^ *Depends: (linux-(base|binary|modules)-[0-9].*)/\\1/p')
+    chroot "$root" sh -c 'cd /fenceline-debs && exec apt-get -o APT::Sandbox::User=root download "$@"' \\
+        download "${{real:-$name}}" $parts
 done
 sed -n 's/^Date: //p' "$root"/var/lib/apt/lists/*InRelease |
     while read -r day; do date -d "$day" +%s; done | sort -n | tail -n 1 >"$scratch/archive-date"
