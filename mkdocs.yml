@@ -74,6 +74,7 @@ nav:
       - reference/driver-parity.md
       - reference/benchmarks.md
       - reference/defects.md
+      - reference/recall.md
       - "Report: a node joins": reference/upstream/joining.md
       - "Report: the clock is set back": reference/upstream/clock.md
       - reference/seeded-defects.md
