@@ -117,11 +117,11 @@ class MachineBase:
     def _handle_kernel_exit(self, status: int, console: FileTail | None, default_reason: str = "crash") -> None:
         """Record that a User-Mode Linux kernel exited with ``status``, and restart the machine if that was a reset.
 
-        The event's ``why`` is "sysrq" for a reset that left no message on the console, as after SysRq-b.
+        The event's ``why`` is "sysrq" after SysRq-b, and for any reset that left no message on the console.
         """
         why = shutdown_reason(console, "sysrq" if status == RESET_STATUS else default_reason)
         self._record_power_off(why, self.context.clock.now_ns())
-        if status == RESET_STATUS or why == "watchdog":  # the kernel may panic during a watchdog reset
+        if status == RESET_STATUS or why in ("watchdog", "sysrq"):  # the kernel may panic during such a reset
             with contextlib.suppress(FencelineError):  # if the start fails, the log already shows the machine as off
                 self.start()
 

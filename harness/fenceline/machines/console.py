@@ -10,6 +10,7 @@ SOFTDOG_MESSAGE = b"softdog: Initiating system reboot"
 _SHUTDOWN_MESSAGES = (
     (SOFTDOG_MESSAGE, "watchdog"),
     (b"reboot: Restarting system", "reboot"),
+    (b"sysrq: Resetting", "sysrq"),
     (b"reboot: Power down", "poweroff"),
     (b"reboot: System halted", "poweroff"),
 )
@@ -33,7 +34,7 @@ class FileTail:
 
 
 def shutdown_reason(console: FileTail | None, default: str) -> str:
-    """Return why the kernel behind ``console`` stopped: "watchdog", "reboot", "poweroff", or else ``default``."""
+    """Return why the kernel behind ``console`` stopped: "watchdog", "reboot", "sysrq", "poweroff" or ``default``."""
     reasons = (reason for message, reason in _SHUTDOWN_MESSAGES if console is not None and console.contains(message))
     return next(reasons, default)
 

@@ -324,13 +324,14 @@ def test_a_kernel_that_resets_itself_is_seen_and_starts_again(machine, rig, tmp_
     assert machine.power() is Power.ON and running_entry(rig).undo["pid"]
 
 
-def test_a_kernel_that_panics_during_a_watchdog_reset_starts_again(machine, rig, tmp_path):
-    rig.kernel.write_text(
-        RESETS.format(mark=tmp_path / "mark", words="softdog: Initiating system reboot", folder=tmp_path / "nowhere")
-    )
+@pytest.mark.parametrize(
+    ("words", "why"), [("softdog: Initiating system reboot", "watchdog"), ("sysrq: Resetting", "sysrq")]
+)
+def test_a_kernel_that_panics_during_a_reset_starts_again(machine, rig, tmp_path, words, why):
+    rig.kernel.write_text(RESETS.format(mark=tmp_path / "mark", words=words, folder=tmp_path / "nowhere"))
     machine.start()
     eventually(lambda: len(rig.events) == 3)
-    assert reported(rig) == [("power.on", {}), ("power.off", {"why": "watchdog"}), ("power.on", {})]
+    assert reported(rig) == [("power.on", {}), ("power.off", {"why": why}), ("power.on", {})]
 
 
 def test_the_kernels_argv0_is_the_reset_script(machine, rig):
