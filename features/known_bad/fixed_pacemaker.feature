@@ -25,3 +25,34 @@ Feature: Further defects of Pacemaker that a later Debian package has fixed
       """
     When the power of the active node is cut
     Then "web" relocates to the standby within 30 seconds
+
+  # Fixed by 09058c9439, in 2.1.6. The member that takes the connection over erases the result of the remote node's ping.
+  # The node also publishes an attribute with crm_attribute, without which Pacemaker 3 never records that result.
+  @known_bad @fencing
+  Scenario: A remote node loses its attributes when its connection moves
+    Given the topology "web-remote" is up and "web" is answering, with
+      """
+      stack: {ping: {rule: must}}
+      nodes:
+        remote1: {rc_local: ["systemd-run sh -c 'while sleep 4; do crm_attribute -N remote1 -l reboot -n rack -v a; done'"]}
+      probe_interval: 100ms
+      boot_time: 0s
+      """
+    And the invariant "moved only for cause" is expected to be violated
+    When the power of the member with the connection to node remote1 is cut
+    Then the invariant "moved only for cause" is violated within 30 seconds
+
+  @control @fencing
+  Scenario: A remote node keeps its attributes when its connection moves
+    Given the topology "web-remote" is up and "web" is answering, with
+      """
+      guest: {release: trixie}
+      stack: {ping: {rule: must}}
+      nodes:
+        remote1: {rc_local: ["systemd-run sh -c 'while sleep 4; do crm_attribute -N remote1 -l reboot -n rack -v a; done'"]}
+      probe_interval: 100ms
+      boot_time: 0s
+      """
+    When the power of the member with the connection to node remote1 is cut
+    And 20 seconds pass
+    Then "web" was not interrupted
