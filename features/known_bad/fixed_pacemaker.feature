@@ -56,3 +56,31 @@ Feature: Further defects of Pacemaker that a later Debian package has fixed
     When the power of the member with the connection to node remote1 is cut
     And 20 seconds pass
     Then "web" was not interrupted
+
+  # Fixed by 0912256460 and b0e6544bbf, in 3.0.1, so Debian 13 has it too. The majority takes the connection over. The
+  # member without quorum sees its own connection fail, and fences the remote node before it is fenced itself.
+  @known_bad @fencing
+  Scenario: A member without quorum fences a healthy remote node
+    Given the topology "web-remote" is up and "web" is answering, with
+      """
+      nodes: {node3: {}}
+      stack: {quorum: {policy: majority, wait_for_all: false, without_quorum: freeze}}
+      """
+    And the invariant "fenced only for cause" is expected to be violated
+    And the invariant "moved only for cause" may also be violated
+    And the fencing device of the member with the connection to node remote1 is 10 seconds slow
+    When the heartbeat network splits into the member with the connection to node remote1 and the others
+    Then the invariant "fenced only for cause" is violated within 30 seconds
+
+  @control @fencing
+  Scenario: A member without quorum leaves a remote node alone
+    Given the topology "web-remote" is up and "web" is answering, with
+      """
+      guest: {release: sid}
+      nodes: {node3: {}}
+      stack: {quorum: {policy: majority, wait_for_all: false, without_quorum: freeze}}
+      """
+    And the fencing device of the member with the connection to node remote1 is 10 seconds slow
+    When the heartbeat network splits into the member with the connection to node remote1 and the others
+    Then node remote1 is not fenced for 20 seconds
+    And "web" was not interrupted
