@@ -84,3 +84,67 @@ Feature: Further defects of Pacemaker that a later Debian package has fixed
     When the heartbeat network splits into the member with the connection to node remote1 and the others
     Then node remote1 is not fenced for 20 seconds
     And "web" was not interrupted
+
+  # Fixed by 6e70bb67c2, in 3.0.1. Pacemaker looks at a unit 2 s after it has asked for its start. A unit that still
+  # waits for a dependency is inactive, which counts as a failed start, whatever the timeout.
+  @known_bad
+  Scenario: The start of a unit fails while systemd starts its dependency
+    Given the topology "web-iscsi" is up and "web" is answering, with
+      """
+      probe_interval: 100ms
+      stack: {resource_defaults: {failure-timeout: 60s}}
+      services:
+        web:
+          group:
+            - {kind: vip, address: 192.168.98.244, extra: {parameters: {nic: eth1}}}
+            - kind: resource
+              agent: systemd:nginx
+              port: 80
+              process: nginx
+              probe: {http: /}
+              extra: {operations: {start: {timeout: 100s}}}
+              files:
+                /etc/nginx/sites-enabled/default: "server { listen 80; return 200; }"
+                /etc/systemd/system/nginx.service.d/cache.conf: "[Unit]\nWants=cache.service\nAfter=cache.service\n"
+                /etc/systemd/system/cache.service: |
+                  [Service]
+                  ExecStartPre=/bin/sleep 5
+                  ExecStart=/bin/sleep infinity
+                /etc/systemd/system/pacemaker.service.d/cache.conf: "[Unit]\nWants=cache.service\nAfter=cache.service\n"
+      """
+    And the invariant "failover budget" is expected to be violated
+    And the invariant "standby takes over" may also be violated
+    When the unit "cache" is killed on the standby
+    And the power of the active node is cut
+    Then the invariant "failover budget" is violated within 45 seconds, counted from "the power"
+
+  @control
+  Scenario: The start of a unit waits until systemd has started its dependency
+    Given the topology "web-iscsi" is up and "web" is answering, with
+      """
+      guest: {release: sid}
+      probe_interval: 100ms
+      stack: {resource_defaults: {failure-timeout: 60s}}
+      services:
+        web:
+          group:
+            - {kind: vip, address: 192.168.98.244, extra: {parameters: {nic: eth1}}}
+            - kind: resource
+              agent: systemd:nginx
+              packages: [nginx]
+              port: 80
+              process: nginx
+              probe: {http: /}
+              extra: {operations: {start: {timeout: 100s}}}
+              files:
+                /etc/nginx/sites-enabled/default: "server { listen 80; return 200; }"
+                /etc/systemd/system/nginx.service.d/cache.conf: "[Unit]\nWants=cache.service\nAfter=cache.service\n"
+                /etc/systemd/system/cache.service: |
+                  [Service]
+                  ExecStartPre=/bin/sleep 5
+                  ExecStart=/bin/sleep infinity
+                /etc/systemd/system/pacemaker.service.d/cache.conf: "[Unit]\nWants=cache.service\nAfter=cache.service\n"
+      """
+    When the unit "cache" is killed on the standby
+    And the power of the active node is cut
+    Then "web" relocates to the standby within 30 seconds, counted from "the power"
