@@ -148,3 +148,77 @@ Feature: Further defects of Pacemaker that a later Debian package has fixed
     When the unit "cache" is killed on the standby
     And the power of the active node is cut
     Then "web" relocates to the standby within 30 seconds, counted from "the power"
+
+  # Fixed by 20b1aaff9b, in 3.0.1. The monitor of a unit that is deactivating is pending, and never times out. Here the
+  # unit's last command signs off at a local registry, which hangs.
+  @known_bad @fencing
+  Scenario: A dead unit that is stuck in its cleanup is not recovered
+    Given the topology "web-iscsi" is up and "web" is answering, with
+      """
+      probe_interval: 100ms
+      boot_time: 0s
+      services:
+        web:
+          failover_budget: 50s
+          group:
+            - {kind: vip, address: 192.168.98.244, extra: {parameters: {nic: eth1}}}
+            - kind: resource
+              agent: systemd:nginx
+              port: 80
+              process: nginx
+              probe: {http: /}
+              monitor: 5s
+              extra: {operations: {monitor: {timeout: 10s}, stop: {timeout: 10s}}}
+              files:
+                /etc/nginx/sites-enabled/default: "server { listen 80; return 200; }"
+                /etc/systemd/system/nginx.service.d/registry.conf: |
+                  [Service]
+                  ExecStopPost=-/usr/bin/socat -u TCP:127.0.0.1:8500 -
+                  TimeoutStopSec=5min
+                /etc/systemd/system/registry.service: |
+                  [Service]
+                  ExecStart=/usr/bin/socat TCP-LISTEN:8500,bind=127.0.0.1,fork,reuseaddr EXEC:/bin/true
+                /etc/systemd/system/pacemaker.service.d/registry.conf: "[Unit]\nWants=registry.service\nAfter=registry.service\n"
+      """
+    And the invariant "failover budget" is expected to be violated
+    And the invariant "standby takes over" may also be violated
+    When 10 seconds pass
+    And the unit "registry" hangs on the active node
+    And the process of "web" is killed
+    Then the invariant "failover budget" is violated within 60 seconds, counted from "is killed"
+
+  @control @fencing
+  Scenario: The monitor of a unit that is stuck in its cleanup times out
+    Given the topology "web-iscsi" is up and "web" is answering, with
+      """
+      guest: {release: sid}
+      probe_interval: 100ms
+      boot_time: 0s
+      services:
+        web:
+          failover_budget: 50s
+          group:
+            - {kind: vip, address: 192.168.98.244, extra: {parameters: {nic: eth1}}}
+            - kind: resource
+              agent: systemd:nginx
+              packages: [nginx]
+              port: 80
+              process: nginx
+              probe: {http: /}
+              monitor: 5s
+              extra: {operations: {monitor: {timeout: 10s}, stop: {timeout: 10s}}}
+              files:
+                /etc/nginx/sites-enabled/default: "server { listen 80; return 200; }"
+                /etc/systemd/system/nginx.service.d/registry.conf: |
+                  [Service]
+                  ExecStopPost=-/usr/bin/socat -u TCP:127.0.0.1:8500 -
+                  TimeoutStopSec=5min
+                /etc/systemd/system/registry.service: |
+                  [Service]
+                  ExecStart=/usr/bin/socat TCP-LISTEN:8500,bind=127.0.0.1,fork,reuseaddr EXEC:/bin/true
+                /etc/systemd/system/pacemaker.service.d/registry.conf: "[Unit]\nWants=registry.service\nAfter=registry.service\n"
+      """
+    When 10 seconds pass
+    And the unit "registry" hangs on the active node
+    And the process of "web" is killed
+    Then "web" relocates to the standby within 50 seconds, counted from "is killed"
