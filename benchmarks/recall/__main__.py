@@ -1,14 +1,15 @@
 """Measure how many defects that upstream has fixed are found by chaos that knows nothing of them.
 
-    .venv/bin/python -m benchmarks.recall [PLAN ...] [--search] [-o DIR]
+    .venv/bin/python -m benchmarks.recall [PLAN ...] [--search] [--reject EPISODE ...] [-o DIR]
 
 ``defects.yaml`` lists the defects. Each names a plan in this folder, whose topology has the defect's feature. A plan
 runs on one core until its ``time`` is used up as CPU time, so that a busy host changes nothing, or until all its
-defects are found. With ``--search``, the systematic search takes the place of random chaos, and uses all the time.
+defects are found. With ``--search``, the systematic search takes the place of random chaos.
 Pass the same DIR to resume.
 
 ``DIR/PLAN/result.json`` lists the *candidates*: the episodes whose logs have a defect's lines. A defect is found
-only if such an episode failed because of it, so read the run, or replay it on the fixed package.
+only if such an episode failed because of it, so replay it on the fixed package. If it fails there too, resume with
+``--reject``.
 
 It needs root, for a control group that counts the CPU time of the guests.
 """
@@ -22,7 +23,7 @@ import os
 import re
 import subprocess
 from collections import Counter, defaultdict
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Collection, Iterator
 from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any
@@ -31,6 +32,7 @@ import yaml
 
 from fenceline.chaos.campaign import Campaign
 from fenceline.chaos.campaign_store import CampaignStore
+from fenceline.chaos.outcome import Outcome
 from fenceline.chaos.plan import Plan, load_plan
 from fenceline.chaos.schedule import Schedule
 from fenceline.chaos.search.campaign import SearchCampaign, searches_of
@@ -47,18 +49,38 @@ _HERE = Path(__file__).parent
 
 
 @dataclass
-class RandomCampaign(Campaign):
-    """A campaign on one topology without the basic scenarios. It ends when each of ``defects`` has failed a run."""
+class UntilFound(Campaign):
+    """A campaign that ends when each of ``defects`` has done its harm in an episode that is not ``rejected``."""
 
-    plan: Plan
     defects: dict[str, dict[str, Any]] = field(default_factory=dict)
+    rejected: Collection[int] = ()
     _found: dict[int, list[str]] = field(default_factory=dict)
 
     def _has_more(self, number: int) -> bool:
         for episode in self.store.episodes():
-            if episode.outcome and episode.outcome.failed and episode.number not in self._found:
-                self._found[episode.number] = defects_in(Path(episode.outcome.folder), self.defects)
+            if (outcome := episode.outcome) and episode.number not in {*self._found, *self.rejected}:
+                possible = {name: each for name, each in self.defects.items() if has_harm_of(outcome, each)}
+                self._found[episode.number] = defects_in(Path(outcome.folder), possible) if possible else []
         return bool(set(self.defects).difference(*self._found.values())) and super()._has_more(number)
+
+    def _needs_full_folder(self, number: int) -> bool:
+        return True  # an episode may meet a defect and pass
+
+
+def has_harm_of(outcome: Outcome, defect: dict[str, Any]) -> bool:
+    return outcome.failed and bool(set(outcome.violated).intersection(defect.get("harm", outcome.violated)))
+
+
+@dataclass
+class SearchUntilFound(UntilFound, SearchCampaign):
+    plan: Plan
+
+
+@dataclass
+class RandomCampaign(UntilFound):
+    """Runs on one topology, without the basic scenarios."""
+
+    plan: Plan
 
     def _schedule(self, number: int) -> Schedule:
         assert self.generator_for is not None
@@ -66,9 +88,6 @@ class RandomCampaign(Campaign):
         profile, seed = plan.episode_settings(topology, number)
         _, boot_seed = plan.episode_settings(topology, number - number % plan.block)
         return self.generator_for(topology, profile).episode(seed, boot_seed, plan.length, plan.driver)
-
-    def _needs_full_folder(self, number: int) -> bool:
-        return True  # an episode may meet a defect and pass
 
 
 @contextlib.contextmanager
@@ -114,15 +133,9 @@ def result_of(store: CampaignStore, defects: dict[str, dict[str, Any]]) -> dict[
     return {"cpu_minutes": round(store.elapsed_s / 60, 1), "verdicts": verdicts, "candidates": candidates}
 
 
-@dataclass
-class KeptSearch(SearchCampaign):
-    """A search that keeps the logs of all its episodes."""
-
-    def _needs_full_folder(self, number: int) -> bool:
-        return True
-
-
-def run(name: str, folder: Path, defects: dict[str, dict[str, Any]], is_search: bool = False) -> None:
+def run(
+    name: str, folder: Path, defects: dict[str, dict[str, Any]], is_search: bool, rejected: Collection[int]
+) -> None:
     """Run or resume the plan ``name``, and record its results, also after Ctrl-C."""
     plan = load_plan(_HERE / f"{name}.yaml")
     commit = subprocess.check_output(
@@ -136,9 +149,12 @@ def run(name: str, folder: Path, defects: dict[str, dict[str, Any]], is_search: 
         try:
             if is_search:
                 history = folder / "history.sqlite"
-                KeptSearch(*arguments, searches=searches_of(plan, generator_for, history), history=history).run()
+                searches = searches_of(plan, generator_for, history)
+                SearchUntilFound(
+                    *arguments, defects=defects, rejected=rejected, searches=searches, history=history
+                ).run()
             else:
-                RandomCampaign(*arguments, defects=defects).run()
+                RandomCampaign(*arguments, defects=defects, rejected=rejected).run()
         finally:
             result = {"generator": commit.strip()} | result_of(store, defects)
             (folder / "result.json").write_text(json.dumps(result, indent=1, sort_keys=True) + "\n")
@@ -151,11 +167,13 @@ def main() -> None:
     parser.add_argument("plans", nargs="*", metavar="PLAN", help="the name of a plan (default: all)")
     parser.add_argument("-o", "--output", type=Path, default=Path("reports/recall"), metavar="DIR")
     parser.add_argument("--search", action="store_true", help="search systematically, and not at random")
+    parser.add_argument("--reject", nargs="+", type=int, default=[], metavar="EPISODE", help="go on after these")
     args = parser.parse_args()
     interrupt_on_termination()
     for name in args.plans or dict.fromkeys(defect["plan"] for defect in defects.values()):
         own = {key: each for key, each in defects.items() if each["plan"] == name}
-        run(name, args.output.absolute() / (f"{name}-search" if args.search else name), own, args.search)
+        folder = args.output.absolute() / (f"{name}-search" if args.search else name)
+        run(name, folder, own, args.search, args.reject)
 
 
 if __name__ == "__main__":

@@ -1,5 +1,6 @@
-# Defects whose aimed scenario fails on Debian 12's package, and not on Debian 13's: see docs/reference/defects.md.
+# Defects whose aimed scenario fails on a package of Debian, and not on a later one: see docs/reference/defects.md.
 # `log` has patterns that must all occur in the lines of one node, from the sources that match `source`.
+# `harm` has invariants of which the defect violates one. Without it, any will do.
 patroni-overwrites-key:
   plan: patroni
   source: patroni
@@ -12,8 +13,8 @@ patroni-stale-primary:
 patroni-drops-sync:
   plan: patroni
   source: patroni
-  log:
-  - 'I am the leader but not owner of the lease\n(?:(?!Assigning synchronous).*\n)*?server signaled\n(?:(?!Assigning synchronous|I am the leader but).*\n)*?(?:\Z|No PostgreSQL configuration items)'
+  log: [I am the leader but not owner of the lease, '"synchronous_standby_names" removed from configuration file']
+  harm: [durability]
 patroni-remembers-failsafe:
   plan: patroni
   source: patroni
@@ -61,3 +62,32 @@ statd-keeps-running:
   plan: nfs
   source: .
   log: [Failed to unmount a bind mount]
+
+# Chosen without knowledge of the search: features/known_bad/fixed_*.feature
+priority-delay-uses-up-timeout:
+  plan: priority-delay
+  source: pacemaker
+  log: ['Delaying .* requested_delay=15s', Fencing did not complete within a total timeout]
+scsi-new-session:
+  plan: scsi
+  source: kernel|fence_scsi
+  log: ['reservation conflict\n(?:.*\n){0,3}Failed to verify 1 device']
+  harm: [failover budget, lost member is fenced]
+keepalived-never-binds:
+  plan: keepalived
+  source: (?i)keepalived
+  log: ['bind unicast_src .* failed 99']
+patroni-stale-standby:
+  plan: patroni
+  source: patroni
+  log: ['(?:Assigning synchronous standby status to \[.+\]\n(?:(?!Synchronous standby status assigned|Assigning synchronous).*\n)*){2}Assigning synchronous']
+  harm: [failover budget]
+patroni-switchover-loses:
+  plan: patroni-async
+  source: patroni
+  log: ['Demoting self \(graceful\)', Leader key released]
+  harm: [durability]
+patroni-drops-slot:
+  plan: patroni-async
+  source: patroni
+  log: [requested WAL segment .* has already been removed]

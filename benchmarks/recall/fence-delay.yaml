@@ -4,5 +4,5 @@ vary:
     fencing.timeout: [10s]
     fencing.delay: [{rs-01: 15s, rs-02: 0s}]
 driver: virtual
-time: 30min
+time: 1h
 seed: 90

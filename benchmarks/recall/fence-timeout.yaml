@@ -4,5 +4,5 @@ vary:
     fencing.power_wait: [2s]
     fencing.extra.ipmi.pcmk_reboot_timeout: [2min]
 driver: virtual
-time: 30min
+time: 1h
 seed: 90

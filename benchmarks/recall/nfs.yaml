@@ -3,5 +3,5 @@ vary:
   ha-nfs:
     services.nfs.group.1.extra.parameters.nfsv4_only: ["true"]
 driver: virtual
-time: 30min
+time: 1h
 seed: 90

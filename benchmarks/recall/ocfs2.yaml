@@ -4,5 +4,5 @@ vary:
     nodes.host-01.rc_local: &remote-fs [[systemctl start remote-fs.target]]
     nodes.host-02.rc_local: *remote-fs
 driver: virtual
-time: 30min
+time: 1h
 seed: 90

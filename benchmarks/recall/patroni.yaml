@@ -6,7 +6,8 @@ vary:
     stack.watchdog: ["off"]
     stack.synchronous_mode: ["on"]
     stack.failsafe_mode: [true]
+    services.pgsql.guarantees.write_quorum: [1]
 driver: virtual
-time: 30min
+time: 1h
 length: 100s
 seed: 90

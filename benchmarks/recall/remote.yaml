@@ -4,5 +4,5 @@ vary:
     services.pool:
     - {active: all, group: [{kind: daemon, name: nginx, port: 8080, document_root: /srv/pool}], meta: {resource-stickiness: 1}}
 driver: virtual
-time: 30min
+time: 1h
 seed: 90

@@ -5,5 +5,5 @@ vary:
     fencing.timeout: [15s]
     fencing.sbd: [{watchdog_timeout: 10s, delay_start: 30s}]
 driver: virtual
-time: 30min
+time: 1h
 seed: 90

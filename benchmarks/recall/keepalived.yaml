@@ -1,0 +1,4 @@
+topologies: [lvs-keepalived]
+driver: virtual
+time: 1h
+seed: 90

@@ -1,0 +1,7 @@
+topologies: [web-iscsi]
+vary:
+  web-iscsi:
+    fencing.method: [scsi]
+driver: virtual
+time: 1h
+seed: 90
