@@ -3,13 +3,29 @@
 import pytest
 
 from fenceline.faults import make_fault
-from fenceline.judge import judge
+from fenceline.judge import History, judge
+from fenceline.judge.expectations.decision import decide
+from fenceline.judge.expectations.predicates import Mode
+from fenceline.model.event import Expectation
 from fenceline.model.topology import Topology
 from fenceline.model.verdict import Verdict
 from fenceline.report.tables import site_texts
 from tests.judge.logs import SAN, A, B, Log, green, ns, topology
 
 CHECK = "clients in each site"
+#: The step has until 20 s, and ends at 24.5 s.
+EVERY_CLIENT = Expectation(
+    t_ns=ns(24.5),
+    id=1,
+    predicate="answers every client",
+    mode=Mode.EVENTUALLY.value,
+    arguments={"service": "web"},
+    seconds=15,
+    since_ns=ns(5),
+    earliest_ns=ns(5),
+    acted_ns=ns(5),
+    begun_ns=ns(11),
+)
 
 
 def in_sites() -> Topology:
@@ -73,3 +89,24 @@ def test_each_site_has_its_whole_downtime_in_the_report():
 
 def test_a_cluster_without_sites_is_not_judged():
     assert green().check(CHECK).verdict is Verdict.NOT_APPLICABLE
+
+
+@pytest.mark.parametrize(
+    ("down", "verdict"),
+    [
+        ((10, 14), Verdict.PASS),
+        ((10, 22), Verdict.FAIL),
+        ((10, 60), Verdict.FAIL),
+        ((22, 50), Verdict.FAIL),
+        ((25, 50), Verdict.PASS),  # it begins after the step
+    ],
+)
+def test_every_client_includes_the_sites_until_the_step_ends(down, verdict):
+    log = probed("site-link-slow", {"B": down}, site="A", other="B", latency=0.1)
+    assert decide(History(log.events, log.topology), EVERY_CLIENT).verdict is verdict
+
+
+def test_a_site_is_not_answered_again_before_a_probe_has_shown_it():
+    log = probed("site-link-slow", {}, site="A", other="B", latency=0.1)
+    events = [event for event in log.events if event.kind != "reply.site" or event.t_ns < ns(10)]
+    assert decide(History(events, log.topology), EVERY_CLIENT).verdict is not Verdict.PASS

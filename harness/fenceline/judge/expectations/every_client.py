@@ -5,13 +5,13 @@ from __future__ import annotations
 from collections.abc import Callable
 from dataclasses import replace
 
-from fenceline.judge.expectations.clients import answers, last_failure_ns, returned
+from fenceline.judge.expectations.clients import answers, injected_ns, last_failure_ns, returned
 from fenceline.judge.expectations.connections import kept_client_returns
 from fenceline.judge.expectations.performance import workload_returns
 from fenceline.judge.expectations.predicates import Mode, Observation, Watch, predicate
-from fenceline.judge.timeline.history import History
-from fenceline.judge.timeline.requests import DIRECT, ROUTED, WRITES, requests_of
-from fenceline.judge.timeline.site_clients import connected_incidents, cut_off_times
+from fenceline.judge.timeline.history import History, first
+from fenceline.judge.timeline.requests import DIRECT, ROUTED, WRITES, is_lost, requests_of
+from fenceline.judge.timeline.site_clients import cut_off_times, requests_by_site
 from fenceline.model.event import Expectation
 from fenceline.model.verdict import Harm
 
@@ -27,11 +27,16 @@ def _probe_returns(history: History, window: Expectation, service: str) -> list[
 
 def _site_returns(history: History, window: Expectation, service: str) -> list[Observation]:
     found = []
-    for site, seen in connected_incidents(history, service).items():
+    for site, requests in requests_by_site(history, service).items():
         if not cut_off_times(history, service, site).holds_at(window.t_ns):
-            end_ns = seen[-1].end_ns if seen else window.since_ns
-            since_ns = None if end_ns is None else max(end_ns, window.since_ns)
-            found.append(Observation(f"site {site}", since_ns, f"it does not answer in site {site}" * (not since_ns)))
+            lost_ns = [each.sent_ns for each in requests if is_lost(each) and each.sent_ns < window.t_ns]
+            changed_ns = max([injected_ns(history, window), *lost_ns])
+            reply = first(each for each in requests if each.sent_ns > changed_ns and not is_lost(each))
+            if reply is None:
+                found.append(Observation(f"site {site}", detail=f"it does not answer in site {site}"))
+            else:
+                was_down = max(lost_ns, default=0) >= window.since_ns
+                found.append(Observation(f"site {site}", reply.t_ns if was_down else window.since_ns))
     return found
 
 

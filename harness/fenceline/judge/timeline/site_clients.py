@@ -12,15 +12,23 @@ from fenceline.judge.timeline.intervals import IntervalSet
 from fenceline.judge.timeline.outages import outage_of
 from fenceline.judge.timeline.ownership import ownership_intervals
 from fenceline.judge.timeline.requests import IN_SITE, requests_of
+from fenceline.model.event import Request
 from fenceline.model.sites import OUTSIDE, Path
 from fenceline.model.verdict import Incident
 
 
 @once_per_run
-def _downtimes(history: History, service: str) -> dict[str, list[Downtime]]:
+def requests_by_site(history: History, service: str) -> dict[str, list[Request]]:
+    """Return the probes of ``service`` from each site that has any."""
     requests = requests_of(history, service, IN_SITE)
     by_site = {site: [each for each in requests if each.recipient == site] for site in history.topology.sites}
-    return {site: request_downtime(history, service, [own], history.end_ns) for site, own in by_site.items() if own}
+    return {site: own for site, own in by_site.items() if own}
+
+
+@once_per_run
+def _downtimes(history: History, service: str) -> dict[str, list[Downtime]]:
+    by_site = requests_by_site(history, service)
+    return {site: request_downtime(history, service, [own], history.end_ns) for site, own in by_site.items()}
 
 
 def site_incidents(history: History, service: str) -> dict[str, list[Incident]]:
