@@ -14,8 +14,10 @@ from fenceline.observe.targets import Target, all_targets
 
 
 class SiteClientObserver(RoutedClientObserver):
-    """The client in ``site``, which probes as often as the one behind a router. Each result is a ``reply.site`` event.
+    """The client in ``site``. Each result is a ``reply.site`` event.
 
+    It probes as often as the one behind a router. In real time, all sites together probe no more often than the main
+    client: with three sites, PostgreSQL's forks for the probes took half of a User-Mode Linux guest's time.
     Of a service that is active on all nodes, any node will do. One that a client machine mounts is not probed.
     """
 
@@ -23,6 +25,7 @@ class SiteClientObserver(RoutedClientObserver):
 
     def __init__(self, site: str, host: Sockets, topology: Topology, log: EventLog, loop: ObserverLoop) -> None:
         self.site = site
+        self._sharing = 1 if log.clock.is_repeatable else len(topology.sites)
         super().__init__(host, topology, log, loop)
 
     def _targets_in(self, topology: Topology) -> dict[str, list[Target]]:
@@ -32,3 +35,6 @@ class SiteClientObserver(RoutedClientObserver):
                 _, *others = (address for target in targets for address in target.addresses)
                 found[name] = [replace(targets[0], node=None, site=self.site, alternatives=tuple(others))]
         return found
+
+    def _interval_for(self, target: Target) -> float:
+        return max(super()._interval_for(target), self._sharing * self._usual_interval_s[target.service])
