@@ -1,6 +1,6 @@
 Feature: Defects of Debian 13's packages
   Two programs have not followed Pacemaker 3. The shipped topologies work around both in rc_local, which the seeded
-  defects leave out. See docs/reference/defects.md.
+  defects leave out. The last defect is Pacemaker's own. See docs/reference/defects.md.
 
   @known_bad @storage @fencing
   Scenario: DRBD's fence-peer handler does not see that Pacemaker 3 has fenced the peer
@@ -54,3 +54,29 @@ Feature: Defects of Debian 13's packages
       """
     When the power of the second node is cut
     Then "farm" is written through the first node again within 40 seconds
+
+  # No fix is known, and 2.1.5 does not have this defect. attrd_updater cannot say that its node is a remote node, so
+  # pacemaker-attrd takes it for an unknown member, and does not write the result of its ping to the CIB.
+  @known_bad
+  Scenario: Pacemaker 3 ignores the failed ping of a remote node
+    Given the topology "web-remote" is up and "web" is answering, with
+      """
+      guest: {release: trixie}
+      probe_interval: 100ms
+      services: {web: {failover_budget: 30s}}
+      """
+    And the invariant "failover budget" is expected to be violated
+    And the invariant "standby takes over" may also be violated
+    When the service network of node remote1 is cut
+    Then the invariant "failover budget" is violated within 40 seconds
+    And a log contains "Cannot (update|write) pingd.remote1.='0'"
+
+  @control
+  Scenario: Pacemaker 2 acts on the failed ping of a remote node
+    Given the topology "web-remote" is up and "web" is answering, with
+      """
+      probe_interval: 100ms
+      services: {web: {failover_budget: 30s}}
+      """
+    When the service network of node remote1 is cut
+    Then "web" fails over within 30 seconds

@@ -222,29 +222,3 @@ Feature: Further defects of Pacemaker that a later Debian package has fixed
     And the unit "registry" hangs on the active node
     And the process of "web" is killed
     Then "web" relocates to the standby within 50 seconds, counted from "is killed"
-
-  # No fix is known, and 2.1.5 does not have this defect. attrd_updater cannot say that its node is a remote node, so
-  # pacemaker-attrd takes it for an unknown member, and does not write the result of its ping to the CIB.
-  @known_bad
-  Scenario: Pacemaker 3 ignores the failed ping of a remote node
-    Given the topology "web-remote" is up and "web" is answering, with
-      """
-      guest: {release: trixie}
-      probe_interval: 100ms
-      services: {web: {failover_budget: 30s}}
-      """
-    And the invariant "failover budget" is expected to be violated
-    And the invariant "standby takes over" may also be violated
-    When the service network of node remote1 is cut
-    Then the invariant "failover budget" is violated within 40 seconds
-    And a log contains "Cannot (update|write) pingd.remote1.='0'"
-
-  @control
-  Scenario: Pacemaker 2 acts on the failed ping of a remote node
-    Given the topology "web-remote" is up and "web" is answering, with
-      """
-      probe_interval: 100ms
-      services: {web: {failover_budget: 30s}}
-      """
-    When the service network of node remote1 is cut
-    Then "web" fails over within 30 seconds
