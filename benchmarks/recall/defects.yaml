@@ -91,3 +91,22 @@ patroni-drops-slot:
   plan: patroni-async
   source: patroni
   log: [requested WAL segment .* has already been removed]
+remote-fenced-without-quorum:
+  plan: remote-three
+  source: pacemaker
+  log: [unexpected client takeover, We can fence remote1 without quorum]
+  harm: [fenced only for cause]
+remote-loses-attributes:
+  plan: remote-three
+  source: pacemaker
+  log: ['Removing all remote1 attributes.*\n(?:.*\n){0,150}?Actions: (?:Move|Stop)\s+web-vip\s+\( remote1']
+  harm: [moved only for cause]
+unit-start-fails-early:
+  plan: systemd
+  source: pacemaker
+  log: ['Result of start operation for web-resource on \S+: error \(inactive\)']
+unit-monitor-stays-pending:
+  plan: systemd
+  source: pacemaker
+  log: ['Result of monitor operation for web-resource on \S+: pending']
+  harm: [failover budget]
