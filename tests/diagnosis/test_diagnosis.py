@@ -98,10 +98,11 @@ def test_without_a_cause_the_opening_shows_what_is_new(tmp_path):
     )
 
 
-def test_the_last_of_two_active_faults_is_not_named_alone(tmp_path):
+def test_time_alone_names_neither_of_two_active_faults(tmp_path):
     log = double_mount().fault(10, "clock-drift", B, id=2)
-    text = Diagnosis(failure_of(saved(tmp_path, log))).since_fault(ns(11))
-    assert "2.0 s after the fault (network-cut" in text and "1.0 s after the fault (clock-drift" in text
+    diagnosis = Diagnosis(failure_of(saved(tmp_path, log)))
+    assert "0.5 s after the fault (network-cut" in diagnosis.since_fault(ns(9.5))
+    assert diagnosis.since_fault(ns(11)) == ""
 
 
 def test_a_setting_comes_from_the_running_software_of_the_right_node(tmp_path):

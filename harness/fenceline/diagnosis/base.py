@@ -160,14 +160,13 @@ class Diagnosis:
         return ""
 
     def since_fault(self, t_ns: int) -> str:
-        """Return a phrase such as " 1.2 s after the fault (...)" for the moment ``t_ns``, or "" without a fault.
+        """Return a phrase such as " 1.2 s after the fault (...)" for the moment ``t_ns``.
 
-        Being the last does not make a fault the cause, so it names each to which the cluster may be reacting.
+        It is "" unless the cluster can be reacting to only one fault: time alone does not say which of several it was.
         """
-        return " and".join(
-            f" {Span(record.begin.t_ns, t_ns).seconds:.1f} s after {self.failure.fault_name(record)}"
-            for record in self.failure.faults_at(t_ns)
-        )
+        if len(records := self.failure.faults_at(t_ns)) != 1:
+            return ""
+        return f" {Span(records[0].begin.t_ns, t_ns).seconds:.1f} s after {self.failure.fault_name(records[0])}"
 
     def running_nodes(self, t_ns: int) -> list[str]:
         """Return the nodes for services whose CPUs ran at ``t_ns``."""

@@ -30,7 +30,7 @@ MAX_FAULTS = 4
 _LOOKBACK_NS = 30 * SECOND
 #: The cluster logs the end of an operation up to this long after Fenceline has seen its effect.
 REPORT_DELAY_NS = SECOND // 2
-_MAX_QUOTE_LENGTH = 170
+_MAX_QUOTE_LENGTH, _QUOTED_END_LENGTH = 190, 60
 #: If such a step's event comes late, the cluster's waits explain that. Other harms have their cause at the deadline.
 TIMED_HARMS = (Harm.DOWNTIME, Harm.NO_FENCING, Harm.PLACEMENT)
 
@@ -216,8 +216,12 @@ class Failure:
 
 
 def shortened(text: str) -> str:
-    """Return ``text`` on one line, and short enough to be quoted in a sentence."""
-    return textwrap.shorten(text, _MAX_QUOTE_LENGTH, placeholder=" ...")
+    """Return ``text`` on one line, and short enough to be quoted in a sentence. Its end often has the reason."""
+    text = " ".join(text.split())
+    if len(text) <= _MAX_QUOTE_LENGTH:
+        return text
+    head = textwrap.shorten(text, _MAX_QUOTE_LENGTH - _QUOTED_END_LENGTH, placeholder=" ...")
+    return f"{head} {text[-_QUOTED_END_LENGTH:].split(' ', 1)[-1]}"
 
 
 def cited(line: LoggedLine | None) -> str:

@@ -22,9 +22,10 @@ _REASON = re.compile(
     re.IGNORECASE,
 )
 _COMPLAINT = re.compile(
-    r"fatal|emerg|panic|error|fail|cannot|can't|could ?n.t|unable|refus|reject|timed out|abort", re.IGNORECASE
+    r"fatal|emerg|panic|error|fail(?!over|back|safe)|cannot|can't|could ?n.t|unable|refus|reject|timed out|abort",
+    re.IGNORECASE,
 )
-_WAIT = re.compile(r"\bwait|sleep|grace|loading|warming|replay|recovery|retry|delay|draining", re.IGNORECASE)
+_WAIT = re.compile(r"\bwait|sleep|loading|warming|replay|recovery|retry|delay|draining", re.IGNORECASE)
 #: Fenceline's own logins and observers.
 _OWN_SOURCES = re.compile(r"sshd|fenceline|runuser|su$")
 

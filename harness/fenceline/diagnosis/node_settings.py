@@ -31,8 +31,13 @@ class Setting:
         """The last word of the line, in lower case and without quotes."""
         return re.split(r"[\s=:]+", self.text)[-1].strip("'\"").lower()
 
+    @property
+    def place(self) -> str:
+        """A phrase such as " in keepalived.conf", or "" for a value that the running software gave."""
+        return "" if self.path == LIVE else f" in {PurePosixPath(self.path).name}"
+
     def __str__(self) -> str:
-        return f"`{self.text}`" + ("" if self.path == LIVE else f" in {PurePosixPath(self.path).name}")
+        return f"`{self.text}`{self.place}"
 
 
 class NodeSettings:
@@ -76,9 +81,18 @@ class NodeSettings:
         return next(iter(self.all(path, key, node if is_read else None, section)), None)
 
     def quote(self, path: str, *keys: str, node: str | None = None, section: str = "") -> str:
-        """Return the lines for ``keys`` as a phrase, such as "`fall 3`, `rise 2` in keepalived.conf", or ""."""
-        found = list(filter(None, (self.get(path, key, node, section) for key in keys)))
-        return ", ".join([*(f"`{setting.text}`" for setting in found[:-1]), *map(str, found[-1:])])
+        """Return the lines for ``keys`` as a phrase, such as "`fall 3`, `rise 2` in keepalived.conf", or "".
+
+        Without a ``node``, a line in which the nodes differ is given for each of them.
+        """
+        phrases, place = [], ""
+        for key in keys:
+            if setting := self.get(path, key, node, section):
+                texts = {} if node else {each.node: each.text for each in reversed(self.all(path, key, None, section))}
+                by_node = " and ".join(f"`{texts[name]}` on {name}" for name in sorted(texts))
+                phrases.append(by_node if len(set(texts.values())) > 1 else f"`{setting.text}`")
+                place = setting.place
+        return ", ".join(phrases) + place
 
     def difference(self, path: str, *keys: str) -> str:
         """Return a phrase with each node's value for the first of ``keys`` in which the nodes differ, or ""."""

@@ -15,6 +15,7 @@ from fenceline.diagnosis.observed_causes import REQUESTS_FAILED, ObservedCauses
 from fenceline.diagnosis.other_clients import OtherClients
 from fenceline.diagnosis.result_text import lead_text, violations
 from fenceline.judge.timeline.history import first, first_ns
+from fenceline.judge.timeline.intervals import Span
 from fenceline.model.event import Address, ArpSent, FaultHealed, Step
 from fenceline.model.storage import storage_kinds_in
 from fenceline.model.verdict import Harm, Judgement, Verdict
@@ -47,7 +48,7 @@ def diagnose(failure: Failure) -> tuple[Cause | None, tuple[str, ...]]:
     if cause is None:
         return None, (f"{_NOT_SHOWN}{_longest_phase(failure)}.", *_differences(failure)) if is_violated else ()
     label = ("Cause" if failure.harm else "Possible cause") if is_violated else "Longest wait"
-    if is_violated and cause.name == REQUESTS_FAILED and not cause.settings:
+    if is_violated and not cause.settings:  # what ends at no setting may be only a symptom
         return cause, (f"{label}: {cause.text}.", *_differences(failure, cause))
     if not cause.settings or not (is_violated or is_near_budget(judgement)):
         return cause, (f"{label}: {cause.text}.",)
@@ -176,16 +177,21 @@ def _unannounced(failure: Failure, stack: Diagnosis) -> Iterator[Cause]:
 def _differences(failure: Failure, cause: Cause | None = None) -> Iterator[str]:
     """Yield a sentence with lines that the nodes on the service's path had not logged while it was healthy.
 
-    These are complaints that ``cause`` does not quote, or else whatever the cluster software has said.
+    These are complaints since the harm began that ``cause`` does not quote. If it explains nothing, earlier ones count
+    too, and without any, whatever the cluster software has said.
     """
     history, span = failure.history, failure.span
     path = {failure.old_owner, failure.owner_at(span.end_ns), *failure.problem.nodes} - {None}
-    others = set(history.topology.service_nodes) - path if path else set()
-    complaints = failure.new_lines.ranked(span, terms=failure.service_terms if failure.service else ())
+    # If the service is down and has not moved, the reason may lie with any node that could have taken it.
+    is_stuck = failure.incident is not None and failure.owner_at(span.end_ns) == failure.old_owner
+    others = set(history.topology.service_nodes) - path if path and not is_stuck else set()
+    is_unexplained = cause is None or cause.name == REQUESTS_FAILED
+    during = span if is_unexplained else Span(failure.start_ns, span.end_ns)
+    complaints = failure.new_lines.ranked(during, terms=failure.service_terms if failure.service else ())
     remarks = failure.new_lines.of_programs(span, history.topology.stack.member_units(history.topology))
-    lines = [line for line in complaints if line.node not in others] or [
-        line for line in reversed(remarks) if line.node not in others
-    ]
+    lines = [line for line in complaints if line.node not in others]
+    if not lines and is_unexplained:
+        lines = [line for line in reversed(remarks) if line.node not in others]
     unquoted = [line for line in lines if not (cause and cited(line) in cause.text)]
     if quoted := sorted(unquoted[:_MAX_QUOTED], key=lambda line: line.t_ns):
         yield f"New since the cluster was healthy: {''.join(map(cited, quoted)).removeprefix('; ')}."

@@ -239,3 +239,22 @@ device-held-open:
 wrong-binary:
   names: ["AH00526"]
   omits: ["standby=on"]
+agent-not-installed:
+  names: ["drbd-r0 on node2", "Not installed"]
+  omits: ["promotion score"]
+handler-differs:
+  names: ['crm-fence-peer.8.sh"` on node2']
+  omits: ["node2 had failed"]
+stale-file-handles:
+  names: ["error = -116"]
+  omits: ["grace"]
+vrrp-passwords-differ:
+  names: ["invalid passwd"]
+  omits: ["duplicated"]
+slow-redis-command:
+  names: ["6.1 s after the command", "down-after-milliseconds"]
+etcd-without-space:
+  names: ["no space"]
+  omits: ["synchronous"]
+protected-replicas:
+  names: ["+sdown slave"]

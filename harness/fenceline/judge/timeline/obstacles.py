@@ -141,7 +141,7 @@ def _held_up_starts(history: History, service: str) -> Iterator[Obstacle]:
     for begin, end in logged_operations(history):
         if end and end.action in ("start", "promote") and not end.has_succeeded:
             until_ns = min((ns for ns in starts_ns if ns > end.t_ns), default=FOREVER)
-            text = f"the {end.action} of {end.resource} on {end.on} had failed"
+            text = f"the {end.action} of {end.resource} on {end.on} had not succeeded"
             yield Obstacle(Kind.START, text, IntervalSet([Span(begin.t_ns, until_ns)]))
 
 

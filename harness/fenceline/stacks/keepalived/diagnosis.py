@@ -233,7 +233,9 @@ class KeepalivedDiagnosis(Diagnosis):
             node = str(master.node)
             kills = (each for each in failure.faults_at(master.t_ns) if each.begin.fault == "daemon-kill")
             record = first(each for each in kills if failure.may_have_hit(each, [failure.old_owner]))
-            rejected = cited(first(failure.logged("(?i)invalid|mismatch|bogus|wrong|not a unicast peer|unknown VRID")))
+            # An earlier complaint may have ended.
+            rejections = failure.logged("(?i)invalid|mismatch|bogus|wrong|not a unicast peer|unknown VRID")
+            rejected = cited(first(reversed(rejections)))
             rejected = rejected or failure.complaint(Span(span.start_ns, master.t_ns), node, ["keepalived"])
             if difference := failure.settings.difference(_CONF, *keys):
                 yield Cause(

@@ -113,8 +113,13 @@ class PatroniDiagnosis(Diagnosis):
                 )
 
     def _refusals(self, span: Span) -> Iterator[Wait]:
-        """Yield the reasons that the replicas still gave in the last part of the time without a leader."""
+        """Yield the reasons that the replicas still gave in the last part of the time without a leader.
+
+        There are none if a replica tried to take the leader key then, because the others' reasons did not stop it.
+        """
         failure, causes, names, starts_ns = self.failure, {}, [], []
+        if failure.logged("trying and failing to obtain lock", span=Span(span.scaled(0.5).end_ns, span.end_ns)):
+            return
         for name, pattern, meaning, keys in _REFUSALS:
             lines = [line for line in failure.logged(pattern, span=span) if line.node != failure.old_owner]
             if lines and lines[-1].t_ns >= span.scaled(0.5).end_ns:

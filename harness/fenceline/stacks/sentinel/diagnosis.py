@@ -78,7 +78,11 @@ class SentinelDiagnosis(Diagnosis):
             zeros = failure.settings.all(f"^{LIVE}", "replica-priority 0")
             settings = f"{zeros[0]} on {' and '.join(zero.node for zero in zeros)}" if zeros else ""
             before = Span(failure.span.start_ns, failure.outage.start_ns)
+            states = failure.logged("^[+-]sdown slave", line.node, Span(failure.span.start_ns, line.t_ns))
+            last = {state.line[1:]: state for state in states}.values()
+            down = first(state for state in last if state.line.startswith("+"))
             said = "" if zeros else failure.complaint(before, None, ["redis", "sentinel"])
+            said = said or (f", and held a replica to be down{cited(down)}" if down else "")
             return Cause(
                 "no-candidate", f"Sentinel found no replica that it may promote{said or cited(line)}", settings
             )
@@ -138,7 +142,9 @@ class SentinelDiagnosis(Diagnosis):
             if first_ns(failure.logged("^Connecting to MASTER", owner, Span(restart_ns))) < failure.start_ns:
                 text = f"the master {owner} restarted as a replica, because it had not saved its role{cited(line)}"
                 yield Cause("role-not-saved", text)
-        for line in reversed(failure.logged(r"^\+odown master")):  # an earlier failover may have been justified
+        agreed = failure.logged(r"^\+odown master")
+        # An earlier failover may have been justified. The Sentinels ask each other once a second, so they agree soon.
+        for line in (line for line in agreed if agreed[-1].t_ns - line.t_ns < 3 * SECOND):
             text = f"the Sentinels found the master down{self.since_fault(line.t_ns)}, and replaced it"
             is_alone = line.line.endswith("1/1")
             yield Cause(

@@ -13,7 +13,7 @@ from fenceline.diagnosis.merged_log import filled
 from fenceline.diagnosis.observed_causes import UNFLUSHED, unflushed
 from fenceline.impacts.survivability import connected_partitions
 from fenceline.judge.timeline.fencings import fencing_events
-from fenceline.judge.timeline.history import first, times_of
+from fenceline.judge.timeline.history import first, first_ns, times_of
 from fenceline.judge.timeline.impairment import impact_at
 from fenceline.judge.timeline.intervals import FOREVER, Span
 from fenceline.judge.timeline.node_states import OFF, QUORUM
@@ -142,7 +142,9 @@ class PacemakerDiagnosis(Diagnosis):
             cause = Cause(
                 "grace-period", f"the NFS server on {line.node} was in its grace period of {seconds} s", settings
             )
-            yield Wait(Span(line.t_ns, line.t_ns + seconds * SECOND), cause)
+            # fs/nfsd/nfs4state.c: it ends early when all known clients have reclaimed their state.
+            ended_ns = first_ns(failure.logged("ending NFSv4 grace period", line.node, Span(line.t_ns)))
+            yield Wait(Span(line.t_ns, min(line.t_ns + seconds * SECOND, ended_ns)), cause)
         if delay := quoted(self._cib.properties, "^transition-delay=[^0]"):
             delay_ns = round(interval_s(self._cib.properties["transition-delay"]) * SECOND)
             for t_ns in (*self._inputs.times_ns, failure.end_ns):

@@ -188,7 +188,7 @@ class ServiceResources:
                 yield Cause(joined(*sorted(cause.name for cause in named)), text, settings)
 
     def why_not_on(self, placement: Placement, node: str, t_ns: int) -> Iterator[Cause]:
-        """Like ``Placement.why_not_on``, but name the failure behind a fail count."""
+        """Like ``Placement.why_not_on``, but name the failure behind a fail count or a missing promotion score."""
         refused = [event for event in self._failure.run.decisions if event.kind == "placement.refused"]
         hard = {event.resource for event in refused if f"on {node} because" in event.why}
         resources = hard.intersection(placement.together) | {name for name, _ in placement.failed_on(node)}
@@ -210,6 +210,11 @@ class ServiceResources:
                 )
             elif is_behind and not reason:
                 yield self.failed_operation(span, event)
+        if reason and reason.name == "no-promotion-score":  # an agent whose last call failed gives no score
+            last = {
+                entry[1].resource: entry for entry in self.operations if entry[1].on == node and entry[0].end_ns <= t_ns
+            }
+            yield from (self.failed_operation(*entry) for entry in last.values() if entry in self.failed)
         yield from filter(None, [reason])
 
     def repeated_failures(self) -> Iterator[Wait]:
