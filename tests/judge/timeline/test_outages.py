@@ -130,6 +130,13 @@ def test_fenced_by_a_power_off():
     assert phases(outages_of(log)[0]) == {"detect": 1.216, "fence": 2.8, "storage": 1.0, "first reply": 3.004}
 
 
+def test_a_fencing_that_keeps_failing_is_the_phase_fence():
+    log = base().good(0, 4, A).bad(4, 30).off(4, A, "fault").quorum(5.2, B, True, B)
+    for t in (12, 22):
+        log.add(t, "log", B, "fencing.end", action="reboot", target=A, result="Error occurred")
+    assert phases(outages_of(log.end(30))[0])["fence"] == pytest.approx(16.8)
+
+
 def test_detection_before_the_outage_takes_none_of_its_time():
     outage = outages_of(green())[0]
     assert phases(outage) == {"fence": 0.036, "storage": 1.88, "vip": 0.5, "service": 0.6, "first reply": 0.104}

@@ -259,7 +259,7 @@ class Failover:
         """Yield the steps of the fencing for which the service was ``waiting``, from the detection to its start.
 
         A node that was already off has to be confirmed as off. The stack then waits until the device has switched it on
-        again, or until SBD's ``msgwait`` has passed.
+        again, or until SBD's ``msgwait`` has passed. An attempt that fails is a step too.
         """
         history, span = self.history, Span(self._span.start_ns, waiting.end_ns)
         # A service that stays on its node may have to wait for the fencing of another, as a DRBD primary does.
@@ -272,6 +272,8 @@ class Failover:
         yield self._first(fencing_events(history, node, span))
         yield from (Edge.of(reply) for reply in replies if reply.cuts_power or reply.action == "on")
         yield self._first(event for event in history.of(ConsideredFenced) if event.target == node)
+        ends = (line for line in history.decisions if line.kind == "fencing.end" and line.t_ns in waiting)
+        yield from (Edge.of(end) for end in ends if end.target == node and not end.has_succeeded)
 
     def _start_begun(self, noticed_ns: int) -> Edge | None:
         """Return when a node first began to start the service, or anything under it such as a replica.
