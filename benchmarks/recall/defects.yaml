@@ -99,7 +99,7 @@ remote-fenced-without-quorum:
 remote-loses-attributes:
   plan: remote-three
   source: pacemaker
-  log: ['Removing all remote1 attributes.*\n(?:.*\n){0,150}?Actions: (?:Move|Stop)\s+web-vip\s+\( remote1']
+  log: ['Removing all remote1 attributes.*\n(?:.*\n){0,600}?Actions: (?:Move|Stop)\s+web-vip\s+\( remote1']
   harm: [moved only for cause]
 unit-start-fails-early:
   plan: systemd

@@ -258,3 +258,6 @@ etcd-without-space:
   omits: ["synchronous"]
 protected-replicas:
   names: ["+sdown slave"]
+remote-ping-erased:
+  names: ["pingd is not set"]
+  omits: ["the monitor of ping"]

@@ -220,6 +220,9 @@ class PacemakerDiagnosis(Diagnosis):
                 resource, action, node = event.resource, event.action, event.on
                 cause = self._service.failed_operation(span, event)
                 policy = action != "stop" and self._cib.operation_text(resource, action, "on-fail=(?:fence|standby)")
+                needed = self._service.placement.needed
+                if needed and action != "stop" and not policy and resource not in (*needed, *self.topology.nodes):
+                    continue  # its recovery concerns neither the service nor a node
                 has_left = action == "monitor" and any(self._service.placement.failed_on(node))
                 threshold = has_left and self._cib.meta(resource, "migration-threshold")[1]
                 when = self.since_fault(event.t_ns) if event.t_ns > self.history.first_fault_ns else "without a fault"
