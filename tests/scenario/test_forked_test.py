@@ -40,7 +40,7 @@ Feature: templates
     {GIVEN}
     When at 2 moments between the standby has the VIP and the active node boots: the power of the standby is cut
     And the power of the active node is cut
-    Then "web" relocates to the standby within 2 seconds
+    Then "web" relocates to the standby within 5 seconds
     When the active node is switched on
     And 5 seconds passes
 """
