@@ -162,7 +162,7 @@ class Diagnosis:
     def since_fault(self, t_ns: int) -> str:
         """Return a phrase such as " 1.2 s after the fault (...)" for the moment ``t_ns``.
 
-        It is "" unless the cluster can be reacting to only one fault: time alone does not say which of several it was.
+        It is "" if the cluster may be reacting to several faults, or to none. Time alone does not say which it was.
         """
         if len(records := self.failure.faults_at(t_ns)) != 1:
             return ""

@@ -48,7 +48,7 @@ def diagnose(failure: Failure) -> tuple[Cause | None, tuple[str, ...]]:
     if cause is None:
         return None, (f"{_NOT_SHOWN}{_longest_phase(failure)}.", *_differences(failure)) if is_violated else ()
     label = ("Cause" if failure.harm else "Possible cause") if is_violated else "Longest wait"
-    if is_violated and not cause.settings:  # what ends at no setting may be only a symptom
+    if is_violated and not cause.settings:  # such a cause may be only a symptom
         return cause, (f"{label}: {cause.text}.", *_differences(failure, cause))
     if not cause.settings or not (is_violated or is_near_budget(judgement)):
         return cause, (f"{label}: {cause.text}.",)

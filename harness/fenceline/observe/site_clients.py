@@ -17,7 +17,7 @@ class SiteClientObserver(RoutedClientObserver):
     """The client in ``site``. Each result is a ``reply.site`` event.
 
     It probes as often as the one behind a router. In real time, all sites together probe no more often than the main
-    client: with three sites, PostgreSQL's forks for the probes took half of a User-Mode Linux guest's time.
+    client, because PostgreSQL forks for each probe, which can overload a User-Mode Linux guest.
     Of a service that is active on all nodes, any node will do. One that a client machine mounts is not probed.
     """
 

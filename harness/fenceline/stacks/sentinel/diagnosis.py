@@ -82,7 +82,7 @@ class SentinelDiagnosis(Diagnosis):
             last = {state.line[1:]: state for state in states}.values()
             down = first(state for state in last if state.line.startswith("+"))
             said = "" if zeros else failure.complaint(before, None, ["redis", "sentinel"])
-            said = said or (f", and held a replica to be down{cited(down)}" if down else "")
+            said = said or (f", and had marked one as down{cited(down)}" if down else "")
             return Cause(
                 "no-candidate", f"Sentinel found no replica that it may promote{said or cited(line)}", settings
             )
