@@ -10,10 +10,12 @@ import pytest
 
 from fenceline.impacts.survivability import affects_service, legitimate_victims, unfenceable_nodes
 from fenceline.judge import History, check
+from fenceline.judge.timeline.intervals import to_ns
 from fenceline.model.verdict import Verdict
+from tests.corpus import runs
 from tests.judge.added_faults import AddedFault, catalogue, is_survivable_addition
 from tests.judge.episode_builder import Episode
-from tests.judge.logs import SAN, A, B, C, Log, ns, topology
+from tests.judge.logs import SAN, A, B, C, Log, as_generated, ns, topology
 
 BUDGET = "failover budget"
 #: (injected, healed): before or during the harm, which begins at 10 s. None stands for a fault that lasts.
@@ -130,3 +132,23 @@ def test_no_harmless_fault_turns_a_bad_history_green(build, invariant, is_genera
         if check(invariant, History([*log.events, *added], log.topology)).found_nothing:
             green.append(f"{fault} from {begin_s} to {healed_s}")
     assert not green, "; ".join(green)
+
+
+@pytest.mark.parametrize(
+    ("run", "fault", "begin_s"),
+    [
+        # The last director withdraws because its HAProxy is dead, and not because it is slow.
+        ("57b176", "cpu-slow on lb1", 211.8),
+        # Each node shoots the other. The link is cut once more while the first victim is off.
+        ("d77b68", "network-cut on rs-02", 17.3),
+    ],
+)
+def test_a_machine_is_not_down_because_of_a_fault_that_changed_nothing(run, fault, begin_s):
+    (archive,) = runs.RUNS.rglob(f"*{run}*")
+    events, topology = runs.load(archive)
+    events = as_generated([event for event in events if event.kind != "expect"])
+    history = History(events, topology)
+    faults = [each for each in catalogue(topology, "web") if str(each) == fault]
+    span = to_ns(begin_s), to_ns(begin_s + 20)
+    added = [each.events(*span, True) for each in faults if is_survivable_addition(history, "web", each)]
+    assert {check(BUDGET, History([*events, *each], topology)).verdict for each in added} == {Verdict.FAIL}

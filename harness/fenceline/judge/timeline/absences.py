@@ -12,6 +12,7 @@ from fenceline.judge.timeline.intervals import IntervalSet, Span, to_ns
 from fenceline.judge.timeline.node_states import PAUSED, POWER
 from fenceline.judge.timeline.views import back_ns, joined_ns
 from fenceline.model.event import NodeEvent, PoweredOff, ScsiKey, View, is_fencing
+from fenceline.model.stack import NO_QUORUM
 
 
 @once_per_run
@@ -29,8 +30,11 @@ def absences(history: History) -> dict[str, IntervalSet]:
 
 def _restarts(history: History, node: str) -> Iterator[Span]:
     """Yield the times from when a fault stopped the cluster software of ``node``, until that had joined again."""
+    # Without votes, a node also withdraws when its service fails, and a mere load does not explain that.
+    has_votes = history.topology.stack.quorum is not NO_QUORUM
     for record in fault_records(history):
-        if node not in record.impact.victims | record.impact.left:
+        victims = record.impact.victims if has_votes or record.impact.disturbed else frozenset()
+        if node not in victims | record.impact.left:
             continue
         for stop in (view for view in history.of(View, node, record.span) if not view.members):
             start_ns = first_ns(view for view in history.of(View, node, Span(stop.t_ns)) if view.members)
@@ -48,6 +52,7 @@ def _has_cause(history: History, stop: NodeEvent) -> bool:
     for split in causes.splits_against(node, ns):
         # A fencing decides a split. It does not justify that two sides fence each other.
         fenced = {event.node for event in fencing_events(history, during=Span(split.cut_ns, ns)) if event is not stop}
-        if any(side.isdisjoint({node, *fenced}) for side in split.sides):
+        down_throughout = causes.down_at(split.cut_ns) & causes.down_at(ns)
+        if any(side - down_throughout and side.isdisjoint({node, *fenced}) for side in split.sides):
             return True
     return bool(causes.quorum_removing_faults(node, ns))
