@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import re
 import textwrap
-from collections.abc import Collection
+from collections.abc import Collection, Iterator
 from dataclasses import dataclass
 from functools import cached_property
 
@@ -151,6 +151,14 @@ class Failure:
         """Return the lines of ``node``, or of any node, in which the regular expression ``pattern`` occurs."""
         lines = (line for line in self.run.lines if line.t_ns in (span or self.span) and node in (None, line.node))
         return [line for line in lines if re.search(pattern, line.line)]
+
+    def second_owner(self, promotion: str) -> Iterator[tuple[LoggedLine, str]]:
+        """Yield the line that made the second of two owners, and the first owner. ``promotion`` is its pattern."""
+        owners = self.problem.nodes
+        lines = self.logged(promotion, span=Span(self.span.start_ns, self.problem.start_ns + REPORT_DELAY_NS))
+        for line in [line for line in lines if not owners or line.node in owners][-1:]:
+            if other := first(node for node in (*owners, self.old_owner) if node and node != line.node):
+                yield line, other
 
     def complaint(self, span: Span, node: str | None, terms: Collection[str] = ()) -> str:
         """Return a clause that quotes the most telling new line (see ``NewLines.ranked``), or "".

@@ -261,3 +261,6 @@ protected-replicas:
 remote-ping-erased:
   names: ["pingd is not set"]
   omits: ["the monitor of ping"]
+second-promotion:
+  names: ["db-02 was promoted", "had stopped db-01"]
+  omits: ["network-cut"]

@@ -176,9 +176,8 @@ class PatroniDiagnosis(Diagnosis):
             yield Cause("live-member-lost", text, self._settings("ttl"))
 
     def why_two_owners(self) -> Iterator[Cause]:
-        failure, owner = self.failure, self.failure.old_owner
-        for line in failure.logged(_PROMOTED):
-            if not self.history.of(PoweredOff, owner, failure.span):
+        for line, owner in self.failure.second_owner(_PROMOTED):
+            if not self.history.of(PoweredOff, owner, self.failure.span):
                 text = f"{line.node} was promoted{self.since_fault(line.t_ns)}, and neither Patroni nor a watchdog"
                 mode = self._settings("mode", "device", "safety_margin", node=owner)
                 yield Cause("no-fencing", f"{text} had stopped {owner}", mode and f"the watchdog's {mode}")

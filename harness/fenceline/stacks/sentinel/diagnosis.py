@@ -154,8 +154,7 @@ class SentinelDiagnosis(Diagnosis):
             )
 
     def why_two_owners(self) -> Iterator[Cause]:
-        owner = self.failure.old_owner
-        for line in self.failure.logged("MASTER MODE enabled"):
+        for line, owner in self.failure.second_owner("MASTER MODE enabled"):
             text = f"{line.node} was promoted{self.since_fault(line.t_ns)}, while {owner} still acted as a master"
             was_paused = any(event.t_ns in self.failure.span for event in self.history.of(Resumed))
             timeout = was_paused and self._sentinel("down-after-milliseconds")
