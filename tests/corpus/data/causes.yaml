@@ -264,3 +264,6 @@ remote-ping-erased:
 second-promotion:
   names: ["db-02 was promoted", "had stopped db-01"]
   omits: ["network-cut"]
+corosync-keeps-dying:
+  names: ["corosync.service: Failed"]
+  omits: ["waited for the start"]

@@ -405,7 +405,8 @@ class PacemakerDiagnosis(Diagnosis):
         if policy := quoted(self._cib.properties, "^no-quorum-policy=(?:ignore|freeze)"):
             yield Cause("quorum-ignored", "Pacemaker is configured to leave services running without quorum", policy)
         yield from self._service.placement.why_left_alone(self.failure.old_owner)
-        yield from (wait.cause for wait in self._service.slow_operations())
+        since_ns = self.failure.problem.start_ns
+        yield from (wait.cause for wait in self._service.slow_operations() if wait.span.end_ns >= since_ns)
 
     def announcement_settings(self) -> str:
         vip = self._service.resource_for("address")
