@@ -30,7 +30,7 @@ def absences(history: History) -> dict[str, IntervalSet]:
 
 def _restarts(history: History, node: str) -> Iterator[Span]:
     """Yield the times from when a fault stopped the cluster software of ``node``, until that had joined again."""
-    # Without votes, a node also withdraws when its service fails, and a mere load does not explain that.
+    # A keepalived node also reports no members when its service fails. A fault that spares the service is no cause.
     has_votes = history.topology.stack.quorum is not NO_QUORUM
     for record in fault_records(history):
         victims = record.impact.victims if has_votes or record.impact.disturbed else frozenset()
