@@ -104,6 +104,7 @@ def test_a_schedule_of_2_0_with_haproxy_still_fits_its_topology(capsys):
     saved = (SAVED / "2.0/schedule.yaml").read_text()
     assert dump_schedule(schedule) == "format: 3\n" + saved.replace("b9ad0802d523", schedule.topology_key)
     assert schedule.topology_key == topology_key(topology_of(schedule, current_project().topologies))
+    assert "other defaults" not in capsys.readouterr().err
 
 
 def test_a_schedule_of_2_0_is_still_refused_on_a_changed_topology():

@@ -43,9 +43,14 @@ def _is_merged(fault: str) -> bool:
     return fault in MERGED_FAULTS and fault not in FAULTS
 
 
+def has_defaults_of_1_0(release: str | None) -> bool:
+    """Return whether ``release`` is older than 2.0, which changed the defaults for hardware and timeouts."""
+    return str(release).startswith(("0.", "1."))
+
+
 def _version_without_key(schedule: Mapping[str, Any]) -> int:
     """A handwritten schedule has format 2, unless only 1.0 could run it."""
-    if str(schedule.get("fenceline")).startswith(("0.", "1.")):
+    if has_defaults_of_1_0(schedule.get("fenceline")):
         return 1
     return 1 if any(_is_merged(action["fault"]) for action in _actions(schedule)) else 2
 

@@ -14,7 +14,6 @@ import sqlite3
 from collections.abc import Iterator
 from contextlib import contextmanager
 from datetime import UTC, datetime
-from importlib.metadata import version
 from pathlib import Path
 from typing import TYPE_CHECKING
 
@@ -24,7 +23,6 @@ from fenceline.cli.commands.formatting import print_json
 from fenceline.cli.commands.runs import latest_run, reading_run
 from fenceline.core.clock import HOST_CLOCK
 from fenceline.core.disk_space import DiskFullError, reporting_full_disk
-from fenceline.core.distribution import DISTRIBUTION
 from fenceline.core.errors import FencelineError, HostError
 from fenceline.core.lock import mark_in_use
 from fenceline.core.paths import write_output
@@ -234,8 +232,10 @@ def checked_schedule(args: argparse.Namespace, project: Project, keeps_steps: bo
 
 
 def note_other_defaults(schedule: Schedule) -> None:
-    """Say so if another major version generated ``schedule``. No ``topology_key`` shows that defaults have changed."""
-    if schedule.fenceline and schedule.fenceline.partition(".")[0] != version(DISTRIBUTION).partition(".")[0]:
+    """Say so if ``schedule`` was generated with other defaults, which no ``topology_key`` shows."""
+    from fenceline.chaos.migrations.schedules import has_defaults_of_1_0
+
+    if has_defaults_of_1_0(schedule.fenceline):
         log_progress(
             f"Fenceline {schedule.fenceline} generated the schedule for {schedule.topology}, with other defaults for "
             "hardware and timeouts. It runs on the topology as it is today, so the result may differ: see "
