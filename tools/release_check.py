@@ -36,7 +36,7 @@ ROOT = Path(__file__).resolve().parents[1]
 PAGES, OUTPUT = ROOT / "docs/reference", ROOT / "reports/release"
 RESULTS, EXPLANATIONS, SUMMARY = OUTPUT / "results.jsonl", OUTPUT / "explanations.yaml", OUTPUT / "summary.md"
 #: Fixed before the first run, and never used until then. The nth topology's campaign has the seed ``SEED + n``.
-SEED = 2_000_091
+SEED = 3_000_111
 EPISODES = 200
 PARTS = {
     "features": "All of `features/` in virtual time",
