@@ -41,6 +41,16 @@ from tests.judge.timeline.outage_helpers import base, failover, outages_of, phas
         ("never answered", base().bad(1, 9).end(10), [9.0]),
         ("before it was ready", Log().baseline().good(0, 1, A).bad(1, 2).good(2, 9, A).ready(5), []),
         ("before its first good answer", base().bad(0, 3).good(3, 9, A), []),
+        (
+            "a late answer to a request from before the first good one",
+            base().request(2.6, 1.1, True, A).good(3, 9, A, interval_s=0.26),
+            [],
+        ),
+        (
+            "failures right after the first good answer",
+            base().bad(0, 3, took=1).request(3, 0.004, True, A).bad(3.02, 5, took=1).good(5, 9, A),
+            [2.0],
+        ),
         ("after the scenario", base().good(0, 4, A).end(4).bad(4.1, 9), []),
     ],
 )

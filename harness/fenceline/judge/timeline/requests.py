@@ -117,7 +117,7 @@ def outage_gaps(requests: Sequence[Request], end_ns: int) -> list[Gap]:
     an outage if no request was sent: then the harness stalled, not the service.
 
     A request that timed out belongs to the longest long gap in which it waited, or else to the gap in which it was
-    sent. Failures before the very first good reply are not an outage, unless there was no good reply at all.
+    sent. Requests sent before the very first good reply are not an outage, unless there was no good reply at all.
     """
     good = [request for request in requests if request.ok]
     if not good:
@@ -126,12 +126,8 @@ def outage_gaps(requests: Sequence[Request], end_ns: int) -> list[Gap]:
     lost: set[int] = set()
     for request in filter(is_lost, requests):
         first, waited = replies.gaps_around(request)
-        if waited:
-            widest = max(waited, key=lambda index: (replies.widths[index], -index))
-            if request.t_ns > replies.timestamps[widest]:  # otherwise it ended before the very first good reply
-                lost.add(widest)
-        elif not request.ok and first >= 0:
-            lost.add(first)
+        if first >= 0 and (waited or not request.ok):
+            lost.add(max(waited, key=lambda index: (replies.widths[index], -index), default=first))
     return [Gap(good[index], good[index + 1] if index + 1 < len(good) else None) for index in sorted(lost)]
 
 
