@@ -11,9 +11,11 @@ Feature: Network partitions
     And no service ran without quorum
     And nothing was taken over before the fencing
 
+  # Corosync may keep forming memberships while one member hears two that do not hear each other.
   @quorum
   Scenario: A bridge partition is safe
     Given the topology "web-iscsi-3" is up and "webservice" is answering
+    And the invariant "membership settles" may also be violated
     When the heartbeat network splits into two halves that both hear the standby
     Then "webservice" answers within 30 seconds
     When the partition is healed
