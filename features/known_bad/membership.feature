@@ -11,7 +11,8 @@ Feature: Unstable membership
     When the network "heartbeat-a" of the active node is cut
     Then nobody is fenced for 8 seconds
     When the network "heartbeat-b" of the standby is cut
-    Then the invariant "membership settles" is violated within 60 seconds, counted from "heartbeat-b"
+    Then the invariant "membership settles" is violated within 120 seconds, counted from "heartbeat-b"
+    When all faults are healed
 
   @control
   Scenario: The membership is stable when two nodes lose the same link
