@@ -12,7 +12,8 @@ Feature: Unstable membership
     Then nobody is fenced for 8 seconds
     When the network "heartbeat-b" of the standby is cut
     Then the invariant "membership settles" is violated within 120 seconds, counted from "heartbeat-b"
-    When all faults are healed
+    When 5 seconds pass
+    And all faults are healed
 
   @control
   Scenario: The membership is stable when two nodes lose the same link
