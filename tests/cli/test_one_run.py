@@ -63,7 +63,7 @@ def test_log_filters(fenceline, options, texts):
         (("chaos", "shrnk"), 2, "did you mean shrink?"),
         (("runs", "judge", "latest", "--jsno"), 2, "did you mean --json?"),
         (("init", "--ci", "gihtub"), 2, "did you mean github"),
-        (("--version",), 0, "fenceline 2."),
+        (("--version",), 0, "fenceline 3."),
         (("steps", "FAILS OVER"), 0, 'Then  "SERVICE" fails over to NODE'),
         (("steps", "banana"), 1, "no step has 'banana'"),
         (("runs", "judge", "latest"), 1, "verdict FAIL"),

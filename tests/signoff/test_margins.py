@@ -6,9 +6,10 @@ import pytest
 
 from fenceline.cli.commands.acceptance import _cover_phases
 from fenceline.judge import judge
+from fenceline.judge.timeline.intervals import to_ns
 from fenceline.scenario.heartbeat_phase import heartbeat_interval_s, start_delay_s
 from fenceline.signoff import suite
-from tests.judge.logs import green, ns
+from tests.judge.logs import green
 from tests.signoff.helpers import failing, report_of, save_run, subject_of
 
 #: What run.json says of a run in virtual time.
@@ -25,11 +26,16 @@ def with_margin(share):
     return log
 
 
+def delayed(event, delay_ns):
+    sent = {"sent_ns": event.data["sent_ns"] + delay_ns} if "sent_ns" in event.data else {}
+    return replace(event, t_ns=event.t_ns + delay_ns, data=event.data | sent)
+
+
 def save_repetitions(subject, runs, share, count, is_spread=True, **facts):
     for repetition in range(1, count + 1):
         log = with_margin(share)
         delay_s = start_delay_s(log.topology, repetition) if is_spread else 0.0
-        log.events = [replace(event, t_ns=event.t_ns + ns(delay_s)) for event in log.events]
+        log.events = [delayed(event, to_ns(delay_s)) for event in log.events]
         save_run(subject, runs, "Cut", log, repetition=repetition, start_delay_s=delay_s, **facts)
 
 
