@@ -43,6 +43,9 @@ Feature: Changes of the members, the quorum device and SBD
     When the disk behind the LUN "sbd-1" fails
     And the power of the node that serves now is cut
     Then "web" does not answer for 40 seconds
+    # If the node returned during the pending fencing, its Pacemaker would exit: "We were allegedly just fenced".
+    When the disk behind the LUN "sbd-1" works again
+    Then "web" answers within 120 seconds
 
   @known_bad @fencing
   Scenario: A longer msgwait misses the budget
