@@ -54,6 +54,24 @@ Feature: Cluster file system
       | gfs2-drbd  |
 
   @storage @fencing
+  Scenario: When two primaries lose their replication link one is fenced
+    Given the topology "gfs2-drbd" is up and "farm" is answering
+    When 20 records have been acknowledged by "farm" on every node within 60 seconds
+    And the replication link of "shared" is cut
+    Then exactly one node is fenced within 40 seconds
+    When all faults are healed
+    Then the cluster has recovered within 120 seconds
+    And every node reads the same of "farm"
+    And no acknowledged record of "farm" is lost
+
+  @storage @fencing
+  Scenario: A node that resumes from a short pause does not fence the peer that fences it
+    Given the topology "gfs2-iscsi" is up and "farm" is answering
+    When the first node hangs for 1.8 seconds
+    Then exactly one node is fenced within 30 seconds
+    And the cluster has recovered within 120 seconds
+
+  @storage @fencing
   Scenario: A hung node is fenced and the survivor continues
     Given the topology "gfs2-iscsi" is up and "farm" is answering
     When 20 records have been acknowledged by "farm" on every node within 60 seconds

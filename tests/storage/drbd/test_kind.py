@@ -86,6 +86,12 @@ def test_the_resource_file_of_other_settings():
     assert "resync-rate" not in drbd.resource_file(parse_topology(changed(resync_rate=None), "x"), "r0", "abc")
 
 
+@pytest.mark.parametrize("dual_primary", [True, False])
+def test_only_one_of_two_primaries_has_itself_fenced(dual_primary):
+    topology = parse_topology(changed(dual_primary=dual_primary, fencing="resource-and-stonith"), "x")
+    assert ("--suicide-on-failure-if-primary" in drbd.resource_file(topology, "r0", "abc")) == dual_primary
+
+
 def test_every_node_gets_the_same_bytes(ledger, tmp_path):
     first, second = (drbd.make_disks(ledger, node, tmp_path)[0] for node in ledger.cluster_nodes)
     assert first != second and first.read_bytes() == second.read_bytes()

@@ -115,10 +115,7 @@ class DrbdKind(StorageKind):
         peer is fenced.
         """
         services = services_on(topology, resource)
-        fences_peer = any(
-            drbd.name == resource and drbd.dual_primary and drbd.fencing == "resource-and-stonith"
-            for drbd in self.settings(topology)
-        )
+        fences_peer = any(drbd.name == resource and drbd.fences_a_primary for drbd in self.settings(topology))
         return Impact(disturbed=services, victims=frozenset(topology.cluster_nodes if fences_peer else ()))
 
     def links_lost(self, topology: Topology, links: frozenset[Link]) -> Impact:

@@ -31,7 +31,7 @@ class Drbd(Strict):
         "dont-care",
         description=(
             "what a primary does when it loses its peer; all but dont-care call the cluster (crm-fence-peer.sh), so "
-            "that an outdated replica is not promoted"
+            "that an outdated replica is not promoted; with resource-and-stonith, one of two primaries is fenced"
         ),
     )
     resync_rate: Size | None = Field(
@@ -68,6 +68,11 @@ class Drbd(Strict):
     port: int | None = Field(
         None, ge=1, le=65535, exclude_if=lambda port: port is None, description="default: 7788 plus its position"
     )
+
+    @property
+    def fences_a_primary(self) -> bool:
+        """Whether one of two primaries is fenced when they lose each other."""
+        return self.dual_primary and self.fencing == "resource-and-stonith"
 
     def max_resync_s(self, size: int) -> float:
         """Return the longest time that a resync of ``size`` bytes takes, in seconds."""

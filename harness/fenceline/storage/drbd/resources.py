@@ -150,7 +150,9 @@ def resource_file(topology: Topology, name: str, secret: str) -> str:
         disk += ["c-plan-ahead 0;", f"resync-rate {drbd.resync_rate // 1024}K;", "c-min-rate 0;"]
     sections = [("net", net), ("disk", disk)]
     if drbd.fencing != "dont-care":
-        sections.append(("handlers", [f'fence-peer "{_FENCE}";', f'after-resync-target "{_UNFENCE}";']))
+        # Both primaries call the handler. Without the option, the slower one stays frozen, and holds its locks.
+        fence = f"{_FENCE} --suicide-on-failure-if-primary" if drbd.fences_a_primary else _FENCE
+        sections.append(("handlers", [f'fence-peer "{fence}";', f'after-resync-target "{_UNFENCE}";']))
     lines = [
         f"resource {name} {{",
         f"    device {device(topology, name)} minor {minor(topology, name)};",
