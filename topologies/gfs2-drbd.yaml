@@ -37,7 +37,9 @@ stack:
   dc_deadtime: 2s
   resource_stickiness: 100
   quorum: {policy: two_node, without_quorum: freeze}
-  dlm: {post_join_delay: 3s}  # the default of 30 s is for nodes that start one by one
+  # The default of 30 s is for nodes that start one by one. A node that resumes from a pause fences its peer after this
+  # time, so its own delayed fencing must be over by then.
+  dlm: {post_join_delay: 8s}
   # Otherwise a start that failed during a short storage outage keeps the service off that node until a cleanup.
   resource_defaults: {failure-timeout: 20s}
 
