@@ -6,3 +6,10 @@ features/known_bad/membership.feature::test_crosswise_link_failures_keep_corosyn
 features/admin/reconfiguration.feature::test_with_two_disks_left_sbd_cannot_fence_when_one_fails: >-
   A true finding: the node returned during its pending fencing, and its Pacemaker exited. The scenario now repairs the
   disk before the node returns.
+gfs2-drbd 0: &dlm >-
+  Our topology: after a short pause, DLM's post_join_delay of 3 s let the node fence its peer while its own fencing was
+  delayed. It is now 8 s.
+gfs2-iscsi 0: *dlm
+gfs2-drbd 4: >-
+  Our configuration: when two primaries lost their replication link, none was fenced, and GFS2 froze. The handler now has
+  one fenced.
