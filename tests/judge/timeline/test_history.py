@@ -190,6 +190,16 @@ def test_an_instant_reset_ends_when_the_machine_is_on_again():
     assert impact_at(history(log), FOREVER).lost == frozenset()
 
 
+@pytest.mark.parametrize(("injected", "end"), [(21, 54), (None, 24)])
+def test_a_fault_that_waited_for_its_machine_lasts_until_the_next_boot(injected, end):
+    log = Log().off(5, A, "fault")
+    log.add(10, "fault", None, "fault.begin", id="1", fault="file-exhaustion", targets=[A], params={}, gone_with=[A])
+    if injected:
+        log.add(injected, "fault", None, "fault.injected", id="1")
+    log.power(20, A, "on").quorum(24, A, True, A, B).off(40, A).power(50, A, "on").quorum(54, A, True, A, B)
+    assert [record.span.end_ns for record in fault_records(history(log))] == [ns(end)]
+
+
 def test_events_with_equal_timestamps_keep_their_order():
     result = history(Log().off(10, A, "reset").power(10, A, "on"))
     assert [event.kind for event in result.events_of("power.on", "power.off")] == ["power.off", "power.on"]

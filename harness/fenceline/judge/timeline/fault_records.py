@@ -13,6 +13,7 @@ from fenceline.impacts.common_impacts import paths_lost, sbd_disks_lost
 from fenceline.judge.timeline.fencings import cut_requests, fencing_events
 from fenceline.judge.timeline.history import History, first, first_ns, once_per_run
 from fenceline.judge.timeline.intervals import FOREVER, Span, to_ns
+from fenceline.judge.timeline.node_states import OFF
 from fenceline.judge.timeline.remote_nodes import stayed_connected
 from fenceline.judge.timeline.resources import all_resource_keys
 from fenceline.judge.timeline.views import back_ns, was_loss_detected
@@ -107,10 +108,17 @@ def _end_ns(history: History, record: FaultRecord) -> int:
     if begin.gone_with and begin.lasts_s is not None and not begin.impact.lost:  # a program in the machine
         ends_ns.append(max(first_ns(history.of(PoweredOff, node, record.span)) for node in begin.gone_with))
     if begin.gone_with:
-        ends_ns.append(max(back_ns(history, node, begin.t_ns) for node in begin.gone_with))
+        ends_ns.append(max(back_ns(history, node, _reached_ns(history, record, node)) for node in begin.gone_with))
     if begin.once:
         ends_ns.append(_ran_again_ns(history, record))
     return min((ns for ns in ends_ns if ns is not None and ns <= history.log_end_ns), default=FOREVER)
+
+
+def _reached_ns(history: History, record: FaultRecord, node: str) -> int:
+    """Return from when a boot of ``node`` ends the fault. The injection into a machine that is off waits for one."""
+    begin = record.begin
+    has_waited = history.power_at(node, begin.t_ns) == OFF and node not in begin.impact.lost | begin.impact.left
+    return record.injected_ns if has_waited and record.injected_ns is not None else begin.t_ns
 
 
 def _ran_again_ns(history: History, record: FaultRecord) -> int | None:
