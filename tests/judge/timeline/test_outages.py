@@ -147,6 +147,16 @@ def test_a_fencing_that_keeps_failing_is_the_phase_fence():
     assert phases(outages_of(log.end(30))[0])["fence"] == pytest.approx(16.8)
 
 
+@pytest.mark.parametrize(("is_fenced", "phase"), [(True, "quorum"), (False, "fence")])
+def test_the_wait_for_the_old_owner_is_the_phase_fence_only_until_it_is_fenced(is_fenced, phase):
+    log = base().good(0, 4, A).bad(4, 32).good(32, 35, A).off(4, A, "fault").quorum(5.2, B, True, B)
+    log.bmc(5.3, A, "reset", took=0.1)
+    if is_fenced:
+        log.add(5.5, "guest", B, "fenced", target=A)
+    log.power(29, A, "on").quorum(29.5, A, False, A).quorum(30, A, True, A, B).mount(31, A)
+    assert phases(outages_of(log)[0])[phase] > 24
+
+
 def test_detection_before_the_outage_takes_none_of_its_time():
     outage = outages_of(green())[0]
     assert phases(outage) == {"fence": 0.036, "storage": 1.88, "vip": 0.5, "service": 0.6, "first reply": 0.104}
@@ -265,6 +275,11 @@ def test_a_failover_under_keepalived_has_no_quorum_phase():
     log.quorum(0.2, "lb2", True, "lb2").quorum(2.5, "lb2", False).quorum(3.5, "lb2", True, "lb2")
     (lost,) = outages_of(log.good(0.2, 2, "www1").bad(2, 4.5, took=0.001).good(4.52, 7, "www1"))
     assert "quorum" not in phases(lost)
+
+
+def test_an_announcement_from_the_owner_that_stays_ends_no_phase():
+    log = base().good(0, 4, A).bad(4, 12).arp(5, A, "gratuitous").end(12)
+    assert list(phases(outages_of(log)[0])) == ["no reply"]
 
 
 def test_the_last_reply_may_coincide_with_the_power_cut_of_its_director():

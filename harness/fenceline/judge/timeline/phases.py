@@ -127,7 +127,7 @@ class Failover:
             # An owner that is cut off may give up by itself. The survivors still wait for their timeout.
             yield "detect", _earliest([dropped, wanted_fenced]) if dropped else None
         quorate = self._quorate(dropped)
-        yield "fence" if wanted_fenced and self._had_other_quorum(quorate) else "quorum", quorate
+        yield "fence" if wanted_fenced and self._was_fencing_awaited(quorate) else "quorum", quorate
         yield "decide", stop_begun
         yield from (("stop", edge) for edge in releases if stop_begun or released)
         if stop_begun:
@@ -237,10 +237,14 @@ class Failover:
         views = [view for view in views if view.t_ns >= dropped.latest_ns]
         return self._first(view for view in views if view.quorate and self.old_owner not in view.members)
 
-    def _had_other_quorum(self, regained: Edge | None) -> bool:
-        """Return whether another member had quorum before the owner ``regained`` it, and could not take over."""
+    def _was_fencing_awaited(self, regained: Edge | None) -> bool:
+        """Return whether another member had quorum before the owner ``regained`` it, but had not yet fenced it."""
+        if regained is None:
+            return False
+        fencings = self.history.of(ConsideredFenced, during=Span(self._span.start_ns, regained.earliest_ns - SECOND))
         others = (held for held in self.history.quorate() if held.node not in (self.old_owner, self.new_owner))
-        return regained is not None and any(held.span.holds_at(regained.earliest_ns - SECOND) for held in others)
+        is_fenced = any(event.target == self.old_owner for event in fencings)
+        return not is_fenced and any(held.span.holds_at(regained.earliest_ns - SECOND) for held in others)
 
     def _wanted_fenced(self) -> Edge | None:
         """Return the first sign that the cluster wants to fence the old owner."""
@@ -305,10 +309,10 @@ class Failover:
     def _resource_start(self, key: Key) -> Edge | None:
         """Return the last start of ``key`` on the new owner. Earlier, failed attempts did not restore the service.
 
-        For an address without an observed start, return its first gratuitous ARP.
+        For an address that has moved without an observed start, return its first gratuitous ARP.
         """
         starts = [held.start for held in self.history.held(key, self.new_owner) if self._may_include(held.start)]
-        if starts or key[0] != "address":
+        if starts or key[0] != "address" or self.new_owner == self.old_owner:
             return starts[-1] if starts else None
         claims = self.history.of(Arp, self.new_owner, self._span, "arp")
         return self._first(claim for claim in claims if claim.node and (claim.ip, claim.how) == (key[1], "gratuitous"))
