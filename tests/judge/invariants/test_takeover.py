@@ -239,7 +239,7 @@ def test_the_reason_names_the_eligible_standby():
     result = end_and_check(start_service(power_lost(base()), A))
     for fragment in (
         f"web was lost with {A} at 10.000 s and came back only with it, at 20.000 s",
-        f"{B} could have run it",
+        f"{B} was available",
         "had detected the loss at 11.000 s",
     ):
         assert fragment in result.reason

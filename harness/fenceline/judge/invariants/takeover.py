@@ -82,7 +82,7 @@ def _judge_wait(history: History, tally: Tally, interruption: Interruption, was_
             Verdict.UNKNOWN if doubt else Verdict.FAIL,
             span,
             f"{name} was lost with {owner} at {history.at(span.start_ns)} and came back only with it, at "
-            f"{history.at(span.end_ns)}, though {node} could have run it{knew}{doubt}",
+            f"{history.at(span.end_ns)}, though {node} was available{knew}{doubt}",
             interruption.event,
             detected,
             unless=[*uses, *declared_outage(history, name, span), *failures],
