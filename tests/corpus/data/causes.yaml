@@ -265,5 +265,25 @@ second-promotion:
   names: ["db-02 was promoted", "had stopped db-01"]
   omits: ["network-cut"]
 corosync-keeps-dying:
-  names: ["corosync.service: Failed"]
+  names: ["Corosync had died on rs-02"]
   omits: ["waited for the start"]
+corosync-killed-alone:
+  names: ["Corosync had died on db-03", "no other member had the quorum"]
+  omits: ["file-exhaustion"]
+stale-after-reboots:
+  names: ["the stale replica on vm01", "vm02 had gone on"]
+script-unsafe:
+  names: ["Disabling track script check-web"]
+  omits: ["hangs", "clock"]
+check-echo:
+  names: ["VRRP_Script(check-web) succeeded", "check.sh"]
+  omits: ["hangs"]
+mysql-uid:
+  names: ["/data/mysql is not writable"]
+  omits: ["could have run"]
+stale-sentinels:
+  names: ["3 of the 5 Sentinels", "known-sentinel"]
+  omits: ["failover-timeout"]
+primary-disk-full:
+  names: ["No space left on device"]
+  omits: ["synchronous"]

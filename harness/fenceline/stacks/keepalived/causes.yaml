@@ -29,7 +29,7 @@ no-monitor:
   - &link {$instance.track_interface: $device}
 monitor-shallow:
   is_symptom: true
-  purpose: A check that only looks for the process succeeds while the application hangs.
+  purpose: keepalived gives the address up only if a check that it runs exits with an error.
   try:
   - {config.keepalived.vrrp_script.$script.script: $check}
   - *link

@@ -204,6 +204,11 @@ class KeepalivedDiagnosis(Diagnosis):
             return Cause("no-monitor", text, "`track_script`, which the VRRP instance does not have")
         # A check that has kept succeeding for all of its rounds does not see this fault, however often it runs.
         name = "monitor-shallow" if check is None and seconds > self.topology.stack.notice_s else "monitor-slow"
+        if check is None and names:
+            mentions = self.failure.logged(
+                rf"(?i)script\W+{re.escape(names[0])}\b", owner, Span(0, self.failure.end_ns)
+            )
+            text += cited(first(reversed(mentions)))
         return Cause(name, text, listed(*(self._script(each, *keys, node=owner) for each in names[:2])))
 
     def why_interrupted(self) -> Iterator[Cause]:

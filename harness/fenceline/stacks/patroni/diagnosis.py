@@ -8,13 +8,16 @@ from fenceline.core.clock import SECOND
 from fenceline.diagnosis.base import Cause, Diagnosis, Wait, joined, listed
 from fenceline.diagnosis.failure import cited, shortened
 from fenceline.judge.timeline.history import first, first_ns, times_of
-from fenceline.judge.timeline.intervals import FOREVER, Span
-from fenceline.model.event import Event, PoweredOff
+from fenceline.judge.timeline.intervals import FOREVER, IntervalSet, Span
+from fenceline.model.event import Event, PoweredOff, Request, events_of
 from fenceline.model.node_logs import LIVE
 from fenceline.stacks.replicating import vip_waits, waits_by_failover
 
 _PROMOTED = "promoted self to leader|acquired session lock as a leader"
 _REFUSED_REPLICA = "could not connect to the primary server.*FATAL:(?!.*database system is)"
+_REPLICATION_CHANGED = "(?i)synchronous|standby|replication|WAL stream|primary server"
+#: A write that fails sooner was refused, and did not wait.
+_BLOCKED_S = 0.5
 _SOURCES = f"^{LIVE}|patroni/config"
 #: (name, message, what it means, the settings that govern it) for the decisions that keep a service down.
 _REFUSALS = (
@@ -148,19 +151,24 @@ class PatroniDiagnosis(Diagnosis):
         yield from vip_waits(failure, str(node), since)
 
     def _blocked_commits(self) -> Iterator[Wait]:
-        incident = self.failure.incident
-        only_writes = incident and (incident.write_s or 0) > 2 * (incident.read_s or 0)
-        if only_writes and (names := self._settings(r"synchronous_standby_names \S+")):
-            mode = self._settings("synchronous_mode_strict: true") or self._settings("synchronous_mode: true", "ttl")
-            text, outage = "commits waited for a synchronous standby", self.failure.outage
-            last_part = Span(outage.scaled(0.7).end_ns, outage.end_ns)
-            for line in self.failure.logged(_REFUSED_REPLICA, span=last_part)[-1:]:
-                reason = shortened(line.line.rpartition("FATAL:")[2].strip())
-                cause = Cause(
-                    "replication-refused", f'{text}, but the primary refused replication to {line.node}: "{reason}"'
-                )
-                yield Wait(outage, cause, is_obstacle=True)
-            yield Wait(outage, Cause("no-synchronous-standby", f"{text}, and none answered", mode or names))
+        """Yield the time in which writes got no answer, if the logs show that replication had changed."""
+        failure, outage = self.failure, self.failure.outage
+        only_writes = failure.incident and (failure.incident.write_s or 0) > 2 * (failure.incident.read_s or 0)
+        names = self._settings(r"synchronous_standby_names \S+")
+        if not (only_writes and names and failure.logged(_REPLICATION_CHANGED)):
+            return
+        writes = (write for write in events_of(Request, self.history.events_of("append")) if not write.ok)
+        waits = (Span(write.sent_ns, write.t_ns) for write in writes)
+        mode = self._settings("synchronous_mode_strict: true") or self._settings("synchronous_mode: true", "ttl")
+        text = "commits waited for a synchronous standby"
+        cause = Cause("no-synchronous-standby", f"{text}, and none answered", mode or names)
+        refusals = failure.logged(_REFUSED_REPLICA, span=Span(outage.scaled(0.7).end_ns, outage.end_ns))
+        for line in refusals[-1:]:
+            reason = shortened(line.line.rpartition("FATAL:")[2].strip())
+            text += f', but the primary refused replication to {line.node}: "{reason}"'
+            cause = Cause("replication-refused", text)
+        for span in IntervalSet(wait.widened(0, SECOND) for wait in waits if wait.seconds > _BLOCKED_S) & [outage]:
+            yield Wait(span, cause, is_obstacle=bool(refusals))
 
     def why_interrupted(self) -> Iterator[Cause]:
         failure = self.failure

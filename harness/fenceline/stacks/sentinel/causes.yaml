@@ -12,6 +12,8 @@ failover-retry: &retry
   try:
   - {stack.failover_timeout: at most 10s}
 not-elected: *retry
+no-majority:
+  purpose: A Sentinel counts every other that it has ever seen, until `SENTINEL RESET`.
 tilt: {}
 role-not-saved: {}
 writes-refused:

@@ -87,13 +87,22 @@ class SentinelDiagnosis(Diagnosis):
                 "no-candidate", f"Sentinel found no replica that it may promote{said or cited(line)}", settings
             )
         if "not-elected" in message:
-            return Cause(
-                "not-elected",
-                "no Sentinel got a majority of the votes" + cited(line),
-                self._sentinel("failover-timeout"),
-            )
+            return self._not_elected(line)
         settings = failure.settings.quote("/redis/", "rename-command", "user .* -")
         return Cause("promotion-failed", f"the chosen replica did not become a master{cited(line)}", settings)
+
+    def _not_elected(self, line: LoggedLine) -> Cause:
+        """Explain a lost election. The time between two attempts matters only if a majority could have voted."""
+        failure, text = self.failure, "no Sentinel got a majority of the votes"
+        known = len(failure.settings.all("sentinel.conf", "sentinel known-sentinel", line.node)) + 1
+        states = failure.logged("^[+-]sdown sentinel", line.node, Span(0, line.t_ns))
+        down = sum(state.startswith("+") for state in {each.line[1:]: each.line for each in states}.values())
+        if down < known <= 2 * down:
+            text += f", because {down} of the {known} Sentinels that {line.node} knows were down"
+            return Cause("no-majority", text, f"`sentinel known-sentinel` in sentinel.conf on {line.node}")
+        attempts = failure.logged("^-failover-abort-not-elected", line.node)
+        is_retry_due = len(attempts) == 1 or failure.logged(r"^\+elected-leader", span=Span(line.t_ns))
+        return Cause("not-elected", text + cited(line), self._sentinel("failover-timeout") if is_retry_due else "")
 
     def _refused_writes(self) -> Iterator[Wait]:
         for code, keys in (

@@ -71,21 +71,24 @@ class DrbdDiagnosis(Diagnosis):
 
     def why_data_lost(self) -> Iterator[Cause]:
         for promotion in (event for event in self._events(DrbdRole) if event.role == "Primary"):
-            node, owner, before = (
-                promotion.node,
-                self.failure.old_owner,
-                Span(self.failure.span.start_ns, promotion.t_ns),
-            )
+            primaries = self.history.held(("primary", promotion.resource))
+            earlier = [held for held in primaries if held.span.start_ns < promotion.t_ns]
+            last = max(earlier, key=lambda held: held.span.start_ns, default=None)
+            if last is None or last.node == promotion.node:
+                continue
+            node, owner = promotion.node, last.node
             # A primary goes on alone only after it has noticed that the connection is lost.
-            alone = [event for event in self._events(DrbdConnection, owner, before)][-1:]
-            if node != owner and alone and alone[0].connection != "Connected":
+            states = self._events(DrbdConnection, owner, Span(0, promotion.t_ns))
+            as_primary = [event for event in states if event.t_ns < last.span.end_ns][-1:]
+            since = [*as_primary, *(event for event in states if event.t_ns >= last.span.end_ns)]
+            if as_primary and all(event.connection != "Connected" for event in since):
                 text = f"the stale replica on {node} was promoted, after {owner} had gone on without it"
                 yield Cause(
                     "drbd-stale-promoted",
                     f"{text}, and no resource fencing prevented that",
                     self._settings("fencing", "fence-peer"),
                 )
-            elif node != owner and (protocol := self._settings("protocol [AB]")):
+            elif protocol := self._settings("protocol [AB]"):
                 yield Cause(
                     "drbd-asynchronous",
                     f"{owner} acknowledged writes before they had reached {node}, which took over",

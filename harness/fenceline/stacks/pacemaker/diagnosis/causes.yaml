@@ -47,6 +47,8 @@ fence-race: &race
 mutual-fencing: *race
 resumed-node-won-race:
   purpose: A delay lets its node win every race, even after a pause. Only a third vote can tell which node was healthy.
+corosync-died-unfenced:
+  purpose: Pacemaker stops nothing when it loses Corosync. SBD then resets the node without another member.
 fencing-delay:
   purpose: The delay keeps two nodes from fencing each other at once.
   try:
