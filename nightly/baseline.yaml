@@ -65,6 +65,16 @@
   harm:
     fenced only for cause: {fenced: 0s}
 
+# {fault: reset, with: {node: db-01}}, and then {fault: daemon-respawn-loop, with: {node: db-03, daemon: corosync}}
+- reason: Without SBD, a node whose Corosync dies keeps its resources until other members have the quorum to fence it.
+  topologies: [apache-iscsi, ha-nfs, ledger-drbd, ledger-iscsi, ledger-multipath, ledger-nfs, mariadb-galera, mysql-drbd,
+               mysql-iscsi, orders-drbd, pgsql-iscsi, pgsql-paf, podman-iscsi, services-3, web-ipv6, web-iscsi, web-iscsi-3,
+               web-iscsi-levels, web-iscsi-qdevice, web-remote, web-upgrade]
+  cause: corosync-died-unfenced
+  harm:
+    no service without quorum: {kept-running: 2min}  # until a member has booted, or the fault is healed
+    failover budget: {over-budget+not-fenced: 2min}
+
 # {fault: network-cut, with: {node: the active node, networks: [service]}}
 - reason: There is no ping resource, because its updates would abort the transition during msgwait.
   topologies: [web-iscsi-sbd]
