@@ -66,7 +66,7 @@
     fenced only for cause: {fenced: 0s}
 
 # {fault: reset, with: {node: db-01}}, and then {fault: daemon-respawn-loop, with: {node: db-03, daemon: corosync}}
-- reason: Without SBD, a node whose Corosync dies keeps its resources until other members have the quorum to fence it.
+- reason: Without SBD, a node whose Corosync dies keeps its resources until a healthy member with quorum can fence it.
   topologies: [apache-iscsi, ha-nfs, ledger-drbd, ledger-iscsi, ledger-multipath, ledger-nfs, mariadb-galera, mysql-drbd,
                mysql-iscsi, orders-drbd, pgsql-iscsi, pgsql-paf, podman-iscsi, services-3, web-ipv6, web-iscsi, web-iscsi-3,
                web-iscsi-levels, web-iscsi-qdevice, web-remote, web-upgrade]

@@ -13,3 +13,11 @@ gfs2-iscsi 0: *dlm
 gfs2-drbd 4: >-
   Our configuration: when two primaries lost their replication link, none was fenced, and GFS2 froze. The handler now has
   one fenced.
+mariadb-galera 4: >-
+  A true finding: Corosync was killed while no other member had quorum, so nothing stopped the VIP. The baseline now
+  accepts that. Its unjustified fencing was a false alarm: a fault that had waited for its machine counted as over.
+mysql-drbd 4: >-
+  A true finding: Corosync was killed while the peer's controller kept dying, so nothing stopped the database. The
+  baseline now accepts that.
+mysql-drbd-heartbeat 4: >-
+  A true finding: a stale replica was promoted, as the baseline accepts. The diagnosis missed that cause, and is corrected.

@@ -14,6 +14,7 @@ from fenceline.diagnosis.failure import failure_of
 from fenceline.diagnosis.new_lines import NewLines
 from fenceline.diagnosis.node_settings import NodeSettings
 from fenceline.diagnosis.opening import diagnose
+from fenceline.judge.timeline.history import History
 from fenceline.judge.timeline.intervals import Span
 from fenceline.model.event import Event
 from fenceline.report.explanation.account import explain
@@ -131,3 +132,11 @@ def test_the_wait_for_the_key_of_a_leader_that_gave_up_its_address_is_detection(
     _, cut = causes.load("switchover-then-cut", tmp_path).judgement.incidents
     seconds = {phase.name: round(phase.seconds) for phase in cut.phases}
     assert (seconds["detect"], seconds["quorum"]) == (26, 0)
+
+
+@pytest.mark.integration
+def test_a_dead_corosync_is_no_cause_if_a_healthy_peer_did_not_fence_it(tmp_path):
+    run = causes.load("corosync-and-controller-die", tmp_path)
+    events = [event for event in run.history.events if not (event.source == "fault" and event.data["id"] == "3")]
+    cause, _ = diagnose(failure_of(replace(run, history=History(events, run.history.topology))))
+    assert cause is None

@@ -268,7 +268,7 @@ corosync-keeps-dying:
   names: ["Corosync had died on rs-02"]
   omits: ["waited for the start"]
 corosync-killed-alone:
-  names: ["Corosync had died on db-03", "no other member had the quorum"]
+  names: ["Corosync had died on db-03", "no healthy member with quorum"]
   omits: ["file-exhaustion"]
 stale-after-reboots:
   names: ["the stale replica on vm01", "vm02 had gone on"]
@@ -287,3 +287,6 @@ stale-sentinels:
 primary-disk-full:
   names: ["No space left on device"]
   omits: ["synchronous"]
+corosync-and-controller-die:
+  names: ["Corosync had died on node1"]
+  omits: ["resync"]

@@ -406,12 +406,14 @@ class PacemakerDiagnosis(Diagnosis):
             yield Cause("quorum-ignored", "Pacemaker is configured to leave services running without quorum", policy)
         yield from self._service.placement.why_left_alone(self.failure.old_owner)
         since_ns = self.failure.problem.start_ns
-        has_quorum = times_of(self.history.while_running(self.history.quorate())).holds_at(since_ns)
-        for node in () if has_quorum else self.failure.problem.nodes:
+        quorate = (held for held in self.history.while_running(self.history.quorate()) if held.span.holds_at(since_ns))
+        impact = impact_at(self.history, since_ns)
+        healthy = {held.node for held in quorate} - impact.victims - impact.unable_to_fence
+        for node in () if healthy else self.failure.problem.nodes:
             view = self.history.last(View, node, since_ns)
             for line in self.failure.logged("^Lost connection to cluster layer, shutting down", node)[-1:]:
                 if view and not view.members and not self.history.boots(node, Span(line.t_ns, since_ns)):
-                    text = f"Corosync had died on {node}, and no other member had the quorum to fence it{cited(line)}"
+                    text = f"Corosync had died on {node}, and no healthy member with quorum could fence it{cited(line)}"
                     yield Cause("corosync-died-unfenced", text, f"whether a watchdog resets {node}")
         yield from (wait.cause for wait in self._service.slow_operations() if wait.span.end_ns >= since_ns)
 
