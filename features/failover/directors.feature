@@ -39,6 +39,12 @@ Feature: Front-end load balancers
     Then "web" relocates to the standby within 10 seconds
     And the VIP never had two owners
 
+  Scenario: The VIP moves when HAProxy is stopped on the active director
+    Given the topology "haproxy-keepalived" is up and "web" is answering
+    When the process of "web" is stopped behind the cluster's back
+    Then "web" relocates to the standby within 10 seconds
+    And the VIP never had two owners
+
   Scenario: The VIP moves when HAProxy hangs on the active director
     Given the topology "haproxy-keepalived" is up and "web" is answering
     When the process of "web" hangs

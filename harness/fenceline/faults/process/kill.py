@@ -210,14 +210,16 @@ class ServiceKill(OneShot, OnNode):
         return common_impacts.application_failed(topology, self.node, self.service)
 
     def inject(self, cluster: ClusterHandle) -> None:
-        daemon = service_daemon(cluster, self.service)
-        if self.how == "stopped" and daemon.agent.startswith("systemd:"):
-            unit = daemon.agent.removeprefix("systemd:")
-            cluster.session(self.node).run(["systemctl", "stop", "--no-block", "--", unit], within=15)
+        daemon, session = service_daemon(cluster, self.service), cluster.session(self.node)
+        unit = daemon.agent.removeprefix("systemd:")
+        may_be_unit = self.how == "stopped" and unit != daemon.agent
+        # The keepalived stack starts HAProxy without its unit.
+        if may_be_unit and session.run(["systemctl", "is-active", "--", unit], within=15, check=False).ok:
+            session.run(["systemctl", "stop", "--no-block", "--", unit], within=15)
         elif not daemon.kill_command:
             signals = ("SIGSTOP", "SIGKILL") if self.how == "killed" else ("SIGTERM",)
             signal_service(cluster, self.node, self.service, *signals)
-        elif not cluster.session(self.node).run(daemon.kill_command, within=15, check=False).ok:
+        elif not session.run(daemon.kill_command, within=15, check=False).ok:
             raise FaultError(f"no {daemon.name} runs on {self.node}")
 
     def confirm(self, cluster: ClusterHandle, since_ns: int) -> dict[str, Any]:
