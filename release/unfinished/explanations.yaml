@@ -21,3 +21,10 @@ mysql-drbd 4: >-
   baseline now accepts that.
 mysql-drbd-heartbeat 4: >-
   A true finding: a stale replica was promoted, as the baseline accepts. The diagnosis missed that cause, and is corrected.
+pgsql-paf 1: >-
+  Corosync computed for 4.2 s while it formed a membership, which the simulation does not charge. UNKNOWN is the right verdict.
+services-3 2: >-
+  Our healing: Pacemaker gives a daemon up after 100 deaths, and nothing started it again. The healing now does.
+web-bond 4: >-
+  A true finding: a node regained quorum during its watchdog fencing, and was considered fenced while it ran. It is in
+  defects.md and the baseline.
