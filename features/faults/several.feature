@@ -9,6 +9,13 @@ Feature: Repeated and sequential faults
     And the file system was never mounted on two nodes
     And nothing was taken over before the fencing
 
+  Scenario: The cluster recovers after Pacemaker has given up on a daemon
+    Given the topology "web-iscsi" is up and "web" is answering
+    When the daemon "pacemaker-schedulerd" dies again and again on the standby
+    And 55 seconds pass
+    And the daemon "pacemaker-schedulerd" is left alone on the standby
+    Then the cluster has recovered within 60 seconds
+
   @fencing
   Scenario: The cluster recovers when heartbeat links are cut and restored in reverse order
     Given the topology "web-iscsi" is up and "web" is answering

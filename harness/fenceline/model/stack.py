@@ -175,6 +175,8 @@ class StackModel(StackTiming):
     known_daemons: ClassVar[Mapping[str, str]] = {}
     #: Daemons whose loss does not affect a member.
     optional_daemons: ClassVar[frozenset[str]] = frozenset()
+    #: A shell command that starts ``{daemon}`` if its supervisor has given up on it. It may fail otherwise.
+    revive_command: ClassVar[str] = "false"
     #: Daemons, such as HAProxy, without which a node stays a member but cannot run services.
     serving_daemons: ClassVar[frozenset[str]] = frozenset()
     #: The ``known_daemons`` that run on remote nodes and not on members.

@@ -241,9 +241,10 @@ class DaemonRespawnLoop(GuestFault):
         return units_of_daemon(topology, self.node, self.daemon)  # not every daemon is respawned automatically
 
     def _undo_command(self, cluster: ClusterHandle) -> str:
+        revive = cluster.topology.stack.revive_command.format(daemon=self.daemon)
         return (
             f"[ -e {self._pid_file} ] || exit 0; kill -KILL -- -$(cat {self._pid_file}) 2>/dev/null; "
-            f"rm -f {self._pid_file}"
+            f"pgrep -x {daemon_process(cluster, self.daemon)} >/dev/null || {{ {revive}; }}; rm -f {self._pid_file}"
         )
 
     def undo_scripts(self, cluster: ClusterHandle, stack: AttachedStack) -> dict[str, str]:

@@ -98,6 +98,10 @@ class PacemakerSettings(StackModel):
     package_groups: ClassVar[frozenset[str]] = frozenset({"pacemaker"})
     packets: ClassVar[str] = "totem"
     tunable: ClassVar[tuple[str, ...]] = ("consensus", "join")
+    #: pacemakerd respawns a daemon 100 times. When systemd restarts it, it adopts those that run, and starts the rest.
+    revive_command: ClassVar[str] = (
+        f"grep -qs 'respawn count exceeded by {{daemon}}' {PACEMAKER_LOG} && pkill -KILL -x pacemakerd"
+    )
     #: The process names are cut to 15 characters, as the kernel does.
     known_daemons: ClassVar[Mapping[str, str]] = {
         "corosync": "corosync",
