@@ -39,6 +39,13 @@
   harm:
     fence before takeover: {considered-fenced: 0s}
 
+# features/known_bad/schedules/sbd-rejoin.yaml
+- reason: Pacemaker assumes that diskless SBD has reset a node, even if that has regained quorum in the meantime.
+  topologies: [web-bond]
+  cause: sbd-quorum-regained
+  harm:
+    fence before takeover: {considered-fenced: 0s}
+
 # {fault: clock-strobe, with: {node: the active node, seconds: 120}, for: 20s}
 - &strobe
   reason: Diskless SBD takes Pacemaker for unresponsive while the clock jumps back and forth, and resets the node.

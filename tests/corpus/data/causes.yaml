@@ -290,3 +290,6 @@ primary-disk-full:
 corosync-and-controller-die:
   names: ["Corosync had died on node1"]
   omits: ["resync"]
+rejoined-before-reset:
+  names: ["rs-02 was without quorum for only 0.0", "Pacemaker assumed"]
+  omits: ["stun", "SBD_WATCHDOG_DEV"]

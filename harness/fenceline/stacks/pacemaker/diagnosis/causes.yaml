@@ -93,6 +93,7 @@ fenced-off:
   - {fencing.action: reboot, "*.stonith-action": reboot}
 sbd-refused: {}
 sbd-missed-quorum-loss: {}
+sbd-quorum-regained: {}
 remoted-exited: {}
 peer-taken-for-stopped: {}
 

@@ -181,7 +181,15 @@ class Fencings:
             return Cause("quorum-ignored", text, policy)
         count = len({view.ring for view in minorities if view.node == target})
         text = f"{target} formed {count} memberships without quorum in a row, and SBD did not reset it"
-        return Cause("sbd-missed-quorum-loss", text) if count > 2 else None
+        if count > 2:
+            return Cause("sbd-missed-quorum-loss", text)
+        lost = [view for view in minorities if view.node == target][-1:]
+        for view in lost:
+            back_ns = first_ns(each for each in views if each.node == target and each.quorate and each.t_ns > view.t_ns)
+            if back_ns < until_ns and (seconds := Span(view.t_ns, back_ns).seconds) < sbd.watchdog_timeout:
+                text = f"{target} was without quorum for only {seconds:.2f} s, so SBD did not reset it"
+                return Cause("sbd-quorum-regained", f"{text}, but Pacemaker assumed that it had")
+        return None
 
     def mutual(self) -> Iterator[Wait]:
         """Yield the time without quorum after two nodes fenced each other."""
