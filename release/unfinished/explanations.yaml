@@ -28,3 +28,6 @@ services-3 2: >-
 web-bond 4: >-
   A true finding: a node regained quorum during its watchdog fencing, and was considered fenced while it ran. It is in
   defects.md and the baseline.
+web-iscsi 0: >-
+  A true finding: the only running node ran out of files 5 s after a failover, and its peer then hung. The deep monitor took
+  18 s to notice, and the outages add up to 36 s.
