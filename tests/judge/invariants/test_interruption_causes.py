@@ -612,6 +612,20 @@ def test_a_node_that_a_fault_restarts_may_take_the_service_back_once(failback, i
     assert result.verdict is verdict, result.reason
 
 
+@pytest.mark.parametrize(
+    ("failback", "has_started", "verdict"), [(True, True, PASS), (True, False, FAIL), (False, True, FAIL)]
+)
+def test_a_restarted_node_that_its_peer_never_missed_may_take_the_service_back(failback, has_started, verdict):
+    log = with_service_settings(domain={"nodes": [A, B], "failback": failback})
+    log.fault(5, "start-interrupted", A, impact=Impact(left=frozenset({A})))
+    log.events[:] = [event for event in log.events if event.kind != "fault.injected"]
+    moved(log.add(25, "fault", None, "fault.injected", id=1), 6, A, B).quorum(12, A, False)
+    if has_started:
+        log.quorum(13, A, True, A, B)
+    result = end_and_check(moved(log, 16, B, A))
+    assert result.verdict is verdict, result.reason
+
+
 @pytest.mark.parametrize(("failback", "verdict"), [(True, PASS), (False, FAIL)])
 def test_a_log_may_end_during_a_failback(failback, verdict):
     """A scenario checks its growing log, and stops at the first violation."""

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator
+from itertools import pairwise
 
 from fenceline.impacts.survivability import (
     apart_services,
@@ -271,6 +272,8 @@ def _restarted_ns(history: History, interruption: Interruption, node: str) -> in
     states = (each for each in history.decisions if (each.kind, each.node) == ("vrrp.state", node))
     times = [each.t_ns for each in states if each.state != "FAULT"]
     times += [loss.back_ns for loss in member_losses(history) if loss.lost == node]
+    # Its peers may not have missed it.
+    times += [view.t_ns for before, view in pairwise(history.of(View, node)) if view.members and not before.members]
     return min((ns for ns in times if cause.span.start_ns < ns <= interruption.start_ns), default=None)
 
 
