@@ -31,3 +31,7 @@ web-bond 4: >-
 web-iscsi 0: >-
   A true finding: the only running node ran out of files 5 s after a failover, and its peer then hung. The deep monitor took
   18 s to notice, and the outages add up to 36 s.
+web-nfs-heartbeat 2: >-
+  A false alarm: the preferred node restarted before its peer had missed it, and its failback counted as without cause.
+web-iscsi-sbd 4: >-
+  A true finding: a node booted while a firewall kept it from its SBD disk, so SBD and Pacemaker did not start.

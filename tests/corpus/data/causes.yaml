@@ -293,3 +293,6 @@ corosync-and-controller-die:
 rejoined-before-reset:
   names: ["rs-02 was without quorum for only 0.0", "Pacemaker assumed"]
   omits: ["stun", "SBD_WATCHDOG_DEV"]
+sbd-without-disk:
+  names: ["SBD could not read its disks when it started on rs-02"]
+  omits: ["throttle"]

@@ -334,6 +334,10 @@ class PacemakerDiagnosis(Diagnosis):
         for line in failure.logged("Found fencing message"):
             mode = failure.settings.quote("sbd", "SBD_STARTMODE", node=line.node)
             yield Cause("sbd-refused", f"SBD refused to start on {line.node} after its fencing{cited(line)}", mode)
+        for line in failure.logged("SBD: Not enough votes to proceed"):
+            if not failure.logged("^Starting Pacemaker", line.node, Span(line.t_ns, failure.end_ns)):
+                text = f"SBD could not read its disks when it started on {line.node}, so Pacemaker stayed down"
+                yield Cause("sbd-without-disk", text + cited(line))
         if absent := self.absent_node():
             node, since = absent
             if self.history.power_at(node, since.end_ns) == OFF and fencing_events(self.history, node, since):

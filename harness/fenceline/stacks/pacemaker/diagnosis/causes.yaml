@@ -92,6 +92,7 @@ fenced-off:
   try:
   - {fencing.action: reboot, "*.stonith-action": reboot}
 sbd-refused: {}
+sbd-without-disk: {}
 sbd-missed-quorum-loss: {}
 sbd-quorum-regained: {}
 remoted-exited: {}
