@@ -77,3 +77,8 @@ Feature: Patroni with etcd
     Then "pgsql" does not answer for 30 seconds
     When Patroni is resumed
     Then a replica is promoted within 45 seconds, counted from "is resumed"
+
+  Scenario: Patroni recovers a PostgreSQL that was stopped behind its back
+    Given the topology "pgsql-patroni" is up and "pgsql" is answering
+    When the process of "pgsql" is stopped behind the cluster's back
+    Then the cluster has recovered within 120 seconds

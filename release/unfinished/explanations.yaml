@@ -35,3 +35,8 @@ web-nfs-heartbeat 2: >-
   A false alarm: the preferred node restarted before its peer had missed it, and its failback counted as without cause.
 web-iscsi-sbd 4: >-
   A true finding: a node booted while a firewall kept it from its SBD disk, so SBD and Pacemaker did not start.
+pgsql-patroni-sites 2: >-
+  Our fault's injection: it stopped Patroni in place of PostgreSQL, on two nodes, and nothing started it again.
+ledger-stretched 4: >-
+  Seven overlapping faults gave 65 s of downtime with an error bound of 16 s, against a budget of 60 s. UNKNOWN is the right
+  verdict.

@@ -212,7 +212,10 @@ class ServiceKill(OneShot, OnNode):
     def inject(self, cluster: ClusterHandle) -> None:
         daemon, session = service_daemon(cluster, self.service), cluster.session(self.node)
         unit = daemon.agent.removeprefix("systemd:")
-        may_be_unit = self.how == "stopped" and unit != daemon.agent
+        stack = cluster.topology.stack
+        # Patroni's unit is the cluster software, which has to notice the stop.
+        is_supervisor = stack.is_known and unit in stack.member_units(cluster.topology) and unit != daemon.process_name
+        may_be_unit = self.how == "stopped" and unit != daemon.agent and not is_supervisor
         # The keepalived stack starts HAProxy without its unit.
         if may_be_unit and session.run(["systemctl", "is-active", "--", unit], within=15, check=False).ok:
             session.run(["systemctl", "stop", "--no-block", "--", unit], within=15)
