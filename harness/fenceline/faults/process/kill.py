@@ -191,7 +191,7 @@ class DaemonKill(OneShot, OnNode):
 class ServiceKill(OneShot, OnNode):
     """Kills the application of ``service`` with SIGKILL on ``node``, which must be running it. For a kernel NFS server,
     its threads are stopped instead. With ``how`` stopped, it ends cleanly, as if an administrator had stopped it
-    without telling the cluster: with ``systemctl stop`` if it is a unit, and otherwise with SIGTERM.
+    without telling the cluster: with ``systemctl stop`` if it runs as a unit of its own, and otherwise with SIGTERM.
     """
 
     service: Service

@@ -29,7 +29,7 @@ no-monitor:
   - &link {$instance.track_interface: $device}
 monitor-shallow:
   is_symptom: true
-  purpose: keepalived gives the address up only if a check that it runs exits with an error.
+  purpose: A check has to exit with an error whenever the service does not work.
   try:
   - {config.keepalived.vrrp_script.$script.script: $check}
   - *link

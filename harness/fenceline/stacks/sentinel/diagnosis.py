@@ -99,7 +99,8 @@ class SentinelDiagnosis(Diagnosis):
         down = sum(state.startswith("+") for state in {each.line[1:]: each.line for each in states}.values())
         if down < known <= 2 * down:
             text += f", because {down} of the {known} Sentinels that {line.node} knows were down"
-            return Cause("no-majority", text, f"`sentinel known-sentinel` in sentinel.conf on {line.node}")
+            setting = f"`sentinel known-sentinel` in sentinel.conf on {line.node}"
+            return Cause("no-majority", text, setting if known > len(self.topology.cluster_nodes) else "")
         attempts = failure.logged("^-failover-abort-not-elected", line.node)
         is_retry_due = len(attempts) == 1 or failure.logged(r"^\+elected-leader", span=Span(line.t_ns))
         return Cause("not-elected", text + cited(line), self._sentinel("failover-timeout") if is_retry_due else "")
