@@ -16,6 +16,13 @@ Feature: Redis Sentinel
     Then the second replica is promoted within 30 seconds
     And the primary follows as a replica within 45 seconds
 
+  Scenario: Sentinel promotes a replica when the master is stopped behind its back
+    Given the topology "redis-sentinel" is up and "redis" is answering
+    When the process of "redis" is stopped behind the cluster's back
+    Then a replica is promoted within 30 seconds
+    When all faults are healed
+    Then the primary follows as a replica within 45 seconds
+
   # systemd restarts the master long before down-after-milliseconds has passed. With Redis's default delay before a full
   # synchronisation, it then refuses writes for 5 s. Without that, writes can refill the keys before anyone reads them.
   @known_bad

@@ -209,15 +209,21 @@ class ServiceKill(OneShot, OnNode):
     def impact(self, topology: Topology) -> Impact:
         return common_impacts.application_failed(topology, self.node, self.service)
 
+    def _unit_to_stop(self, topology: Topology) -> str | None:
+        """Return the application's own unit, if the fault stops it with ``systemctl``."""
+        daemon, stack = topology.services[self.service].daemon, topology.stack
+        if self.how != "stopped" or not daemon or not daemon.agent.startswith("systemd:"):
+            return None
+        unit = daemon.agent.removeprefix("systemd:")
+        # Patroni's unit is the cluster software, which has to notice the stop.
+        is_supervisor = stack.is_known and unit in stack.member_units(topology) and unit != daemon.process_name
+        return None if is_supervisor else unit
+
     def inject(self, cluster: ClusterHandle) -> None:
         daemon, session = service_daemon(cluster, self.service), cluster.session(self.node)
-        unit = daemon.agent.removeprefix("systemd:")
-        stack = cluster.topology.stack
-        # Patroni's unit is the cluster software, which has to notice the stop.
-        is_supervisor = stack.is_known and unit in stack.member_units(cluster.topology) and unit != daemon.process_name
-        may_be_unit = self.how == "stopped" and unit != daemon.agent and not is_supervisor
+        unit = self._unit_to_stop(cluster.topology)
         # The keepalived stack starts HAProxy without its unit.
-        if may_be_unit and session.run(["systemctl", "is-active", "--", unit], within=15, check=False).ok:
+        if unit and session.run(["systemctl", "is-active", "--", unit], within=15, check=False).ok:
             session.run(["systemctl", "stop", "--no-block", "--", unit], within=15)
         elif not daemon.kill_command:
             signals = ("SIGSTOP", "SIGKILL") if self.how == "killed" else ("SIGTERM",)
@@ -244,6 +250,8 @@ class ServiceKill(OneShot, OnNode):
         daemon = topology.services[self.service].daemon
         if daemon and not topology.stack.is_known:
             return frozenset({_killed(UnitOf(self.node, daemon.agent.removeprefix("systemd:")))})
+        if (unit := self._unit_to_stop(topology)) and unit in topology.stack.member_units(topology):
+            return frozenset({_killed(UnitOf(self.node, unit))})
         stays_down = topology.stack.moves_addresses_only
         return frozenset({_killed(UnitOf(self.node, daemon.name))} if daemon and stays_down else ())
 
