@@ -140,3 +140,14 @@ def test_a_dead_corosync_is_no_cause_if_a_healthy_peer_did_not_fence_it(tmp_path
     events = [event for event in run.history.events if not (event.source == "fault" and event.data["id"] == "3")]
     cause, _ = diagnose(failure_of(replace(run, history=History(events, run.history.topology))))
     assert cause is None
+
+
+def test_known_sentinels_are_blamed_only_if_they_outnumber_the_nodes(tmp_path):
+    run = causes.load("stale-sentinels", tmp_path)
+    topology = run.history.topology
+    nodes = topology.nodes | dict.fromkeys(("redis-04", "redis-05"), topology.nodes["redis-01"])
+    diagnosis = topology.stack.diagnosis(failure_of(run))
+    (lost, *_) = diagnosis.failure.logged("^-failover-abort-not-elected")
+    assert "known-sentinel" in diagnosis._not_elected(lost).settings
+    diagnosis.topology = topology.model_copy(update={"nodes": nodes})
+    assert diagnosis._not_elected(lost).settings == ""
