@@ -644,6 +644,34 @@ def test_a_lone_unclean_node_may_be_fenced_when_a_peer_returns(case, unclean, ba
     assert fence_and_rejoin(log, fenced, A).end(200).check(CAUSE).verdict is verdict
 
 
+DEAD_DEVICE = Impact(unfenceable=frozenset({A}))
+
+
+@pytest.mark.parametrize(
+    ("case", "device", "fault", "unclean", "fenced", "verdict"),
+    [
+        ("the agent tries again", DEAD_DEVICE, VICTIM, 13, [45], PASS),
+        ("the first level was dead", Impact(dead_devices=frozenset({(A, "ipmi")})), VICTIM, 13, [45], PASS),
+        ("the device worked", HARMLESS, VICTIM, 13, [45], FAIL),
+        ("the peer's device was dead", Impact(unfenceable=frozenset({B})), VICTIM, 13, [45], FAIL),
+        ("nobody wanted to fence it", DEAD_DEVICE, VICTIM, None, [45], FAIL),
+        ("it was decided without a cause", DEAD_DEVICE, HARMLESS, 13, [45], FAIL),
+        ("it was decided after the repair", DEAD_DEVICE, VICTIM, 44, [45], FAIL),
+        ("it has long timed out", DEAD_DEVICE, VICTIM, 13, [150], FAIL),
+        ("it was carried out already", DEAD_DEVICE, VICTIM, 13, [21, 70], FAIL),
+    ],
+)
+def test_a_dead_device_may_hold_a_fencing_up_beyond_the_healing(case, device, fault, unclean, fenced, verdict):
+    """From a real run: ipmitool gave up 17 s after the repair, and the second attempt fenced the returned node."""
+    log = base().fault(5, "fence-device-dead", A, id=2, impact=device, healed=20)
+    log.fault(10, "network-cut", A, impact=fault, healed=20)
+    if unclean:
+        log.unclean(unclean, A)
+    for t in fenced:
+        fence_and_rejoin(log, t, A)
+    assert log.end(300).check(CAUSE).verdict is verdict
+
+
 @pytest.mark.parametrize(
     ("name", "impact", "healed", "verdict"),
     [

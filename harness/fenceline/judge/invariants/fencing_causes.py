@@ -49,6 +49,7 @@ def fenced_only_for_cause(history: History) -> CheckResult:
     - It left cleanly, but the members do not know that: it was cut off, or they have all restarted since.
     - It is a remote node, a member was just lost, and faults keep all others from taking over the connection.
     - A fault made it unclean while all its peers were down, and none has been back long enough to fence it.
+    - Its fencing was decided for one of these reasons while its fence device was dead, and has not timed out.
     """
     tally, causes, after_fault = Tally("fenced only for cause"), causes_of(history), Span(history.first_fault_ns)
 
