@@ -32,7 +32,7 @@ def test_ping_request_passes_through_netem(tmp_path, at_port, sender, destinatio
             fault.confirm(cluster, 0)
 
 
-@pytest.mark.parametrize(("percent", "pings"), [(20, 200), (0.5, 1000), (0.01, 2000)])
+@pytest.mark.parametrize(("percent", "pings"), [(20, 200), (1, 1000), (0.01, 2000)])
 def test_small_percentage_uses_more_pings(percent, pings):
     assert make_fault("packet-damage", node="rs-01", network="heartbeat", percent=percent)._ping_settings[0] == pings
 

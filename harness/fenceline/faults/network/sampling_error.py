@@ -6,8 +6,8 @@ import math
 
 #: Tolerated standard deviations. Chance exceeds them once in 16,000 measurements.
 SIGMAS = 4.0
-#: With this many expected hits, a measurement has none once in 150 times.
-_MIN_EXPECTED_HITS = 5
+#: With this many expected hits, a measurement has none once in 22,000 times.
+_MIN_EXPECTED_HITS = 10
 
 
 def tolerance_percent(percent: float, sample_size: int) -> float:
