@@ -143,6 +143,17 @@ def unfenceable_nodes(topology: Topology, impact: Impact) -> frozenset[str]:
     )
 
 
+def hinders_fencing(topology: Topology, impact: Impact, fencer: str, target: str) -> bool:
+    """Return whether ``fencer`` may get no answer from a fence device of ``target``, which stands in its site."""
+    sites = {topology.nodes[node].site for node in (fencer, target) if node in topology.nodes}
+    return (
+        target in impact.unfenceable
+        or fencer in impact.unable_to_fence
+        or any(node == target for node, _ in impact.dead_devices)
+        or any(set(path) == sites for path in impact.dead_paths)
+    )
+
+
 # -- partitions ----------------------------------------------------------------------------------------------
 
 

@@ -652,6 +652,8 @@ DEAD_DEVICE = Impact(unfenceable=frozenset({A}))
     [
         ("the agent tries again", DEAD_DEVICE, VICTIM, 13, [45], PASS),
         ("the first level was dead", Impact(dead_devices=frozenset({(A, "ipmi")})), VICTIM, 13, [45], PASS),
+        ("the peer did not reach it", Impact(unable_to_fence=frozenset({B})), VICTIM, 13, [45], PASS),
+        ("only the target reached no device", Impact(unable_to_fence=frozenset({A})), VICTIM, 13, [45], FAIL),
         ("the device worked", HARMLESS, VICTIM, 13, [45], FAIL),
         ("the peer's device was dead", Impact(unfenceable=frozenset({B})), VICTIM, 13, [45], FAIL),
         ("nobody wanted to fence it", DEAD_DEVICE, VICTIM, None, [45], FAIL),
@@ -670,6 +672,22 @@ def test_a_dead_device_may_hold_a_fencing_up_beyond_the_healing(case, device, fa
     for t in fenced:
         fence_and_rejoin(log, t, A)
     assert log.end(300).check(CAUSE).verdict is verdict
+
+
+@pytest.mark.parametrize(
+    ("path", "unclean", "fenced", "verdict"),
+    [(("B", "A"), 13, 60, PASS), (("C", "A"), 13, 60, FAIL), (("B", "A"), None, 60, FAIL), (("B", "A"), 13, 250, FAIL)],
+)
+def test_a_cut_between_sites_may_hold_a_fencing_up_until_the_node_is_back(path, unclean, fenced, verdict):
+    log = Log(load_topology("ledger-stretched")).ready()
+    for node in ("a1", "b1"):
+        log.power(0, node, "on").agent(0.1, node).quorum(0.2, node, True, "a1", "b1")
+    links = frozenset({("heartbeat", "a1", "b1"), ("heartbeat", "b1", "a1")})
+    log.fault(10, "site-link-cut", impact=Impact(dead_links=links, dead_paths=frozenset({path})), healed=20)
+    log.quorum(12, "b1", True, "b1").quorum(21, "b1", True, "a1", "b1")
+    if unclean:
+        log.unclean(unclean, "a1", "b1")
+    assert log.bmc(fenced, "a1").off(fenced + 1, "a1").end(300).check(CAUSE).verdict is verdict
 
 
 @pytest.mark.parametrize(

@@ -49,7 +49,7 @@ def fenced_only_for_cause(history: History) -> CheckResult:
     - It left cleanly, but the members do not know that: it was cut off, or they have all restarted since.
     - It is a remote node, a member was just lost, and faults keep all others from taking over the connection.
     - A fault made it unclean while all its peers were down, and none has been back long enough to fence it.
-    - Its fencing was decided for one of these reasons while its fence device was dead, and has not timed out.
+    - Its fencing was decided for one of these reasons while its fence device was out of reach, and has not timed out.
     """
     tally, causes, after_fault = Tally("fenced only for cause"), causes_of(history), Span(history.first_fault_ns)
 
@@ -122,6 +122,7 @@ def _recovered_remark(history: History, fencing: Fencing) -> str:
         absence in losses and (node in impact.victims or was_hindered),
         fencing.requested_ns <= max(absence.start_ns + causes.reaction_ns, settled_ns),
         any(cause.record.span.end_ns > settled_ns or cause.impact.affects_only_fencing for cause in nearby),
+        any(causes.held_up_since(node, fencing.requested_ns)),
         impact.longest_delay_s or impact.fencing_slower,
         any(other.node == node and absence.start_ns <= other.at_ns < fencing.at_ns for other in fencings(history)),
         was_loss_detected(history, node, Span(settled_ns, fencing.requested_ns)),

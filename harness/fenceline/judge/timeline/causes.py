@@ -14,7 +14,13 @@ from functools import cached_property, reduce
 from itertools import pairwise
 from operator import or_
 
-from fenceline.impacts.survivability import connected_partitions, has_quorum, poorly_connected, possible_survivors
+from fenceline.impacts.survivability import (
+    connected_partitions,
+    has_quorum,
+    hinders_fencing,
+    poorly_connected,
+    possible_survivors,
+)
 from fenceline.judge.timeline.fault_records import COMMAND, FaultRecord, fault_records, faults_during
 from fenceline.judge.timeline.fencings import fencing_events, fencing_within_s
 from fenceline.judge.timeline.history import History, once_per_run
@@ -158,18 +164,21 @@ class Causes:
     def is_legitimate_victim(self, node: str, ns: int) -> bool:
         """Return whether some fault made ``node`` a legitimate fencing victim at ``ns``."""
         finders = self.targeting_faults, self.splits_against, self.link_degrading_faults, self.quorum_removing_faults
-        return any(find(node, due_ns) for due_ns in (ns, *self._held_up_since(node, ns)) for find in finders)
+        return any(find(node, due_ns) for due_ns in (ns, *self.held_up_since(node, ns)) for find in finders)
 
-    def _held_up_since(self, node: str, ns: int) -> Iterator[int]:
-        """Yield when a fencing of ``node`` was decided that a dead fence device may have held up until ``ns``.
+    def held_up_since(self, node: str, ns: int) -> Iterator[int]:
+        """Yield when a fencing of ``node`` was decided that a fault may have held up until ``ns``.
 
         The agent waits for its device and tries again. The node's return does not cancel that, but a fencing ends it.
         """
         history = self._history
         for wish in history.of(Unclean, during=Span(ns - to_ns(fencing_within_s(history.topology)), ns)):
             impacts = (record.impact for record in fault_records(history) if wish.t_ns in record.span)
-            is_dead = any(node in each.unfenceable or node in dict(each.dead_devices) for each in impacts)
-            if wish.target == node and is_dead and not fencing_events(history, node, Span(wish.t_ns, ns - 1)):
+            if (
+                wish.target == node
+                and any(hinders_fencing(history.topology, impact, wish.node, node) for impact in impacts)
+                and not fencing_events(history, node, Span(wish.t_ns, ns - 1))
+            ):
                 yield wish.t_ns
 
     def targeting_faults(self, node: str, ns: int) -> list[Cause]:
