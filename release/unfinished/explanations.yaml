@@ -40,3 +40,12 @@ pgsql-patroni-sites 2: >-
 ledger-stretched 4: >-
   Seven overlapping faults gave 65 s of downtime with an error bound of 16 s, against a budget of 60 s. UNKNOWN is the right
   verdict.
+features/quorum/quorum.feature::test_a_minority_node_that_cannot_be_fenced_stops_its_service: &held-up >-
+  A false alarm: the fence agent waited for a device that it could not reach, and fenced the node after the healing. The
+  judge now takes the cause from the time of the decision.
+features/sites/stretched.feature::test_with_ipmi_alone_the_survivor_cannot_fence_a_site_that_is_gone[isolated]: *held-up
+features/sites/stretched.feature::test_a_slow_and_lossy_link_moves_nothing: >-
+  A false alarm: by chance none of 252 pings was lost. The confirmation now sends twice as many.
+features/plans/azure.feature::test_all_processes_of_the_primary_database_are_killed: >-
+  The agents' notifications took 2.7 s of the host's CPU, and the simulation vouches for only 2.5 s. UNKNOWN is the right
+  verdict on a host that slow.
