@@ -49,3 +49,5 @@ features/sites/stretched.feature::test_a_slow_and_lossy_link_moves_nothing: >-
 features/plans/azure.feature::test_all_processes_of_the_primary_database_are_killed: >-
   The agents' notifications took 2.7 s of the host's CPU, and the simulation vouches for only 2.5 s. UNKNOWN is the right
   verdict on a host that slow.
+features/storage/machines.feature::test_a_virtual_machine_migrates_live_to_the_standby_and_back[3]: >-
+  The outage of 2.13 s and 1.0 s of computing that the simulation left out exceed the step's 3 s. UNKNOWN is the right verdict.
