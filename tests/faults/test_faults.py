@@ -265,7 +265,7 @@ def test_too_few_packets_are_unconfirmed(cluster, nft, percent, seen, dropped):
 
 
 @pytest.mark.parametrize(
-    ("percent", "seen", "dropped"), [(10, 1000, 100), (10, 1000, 120), (95, 200, 190), (100, 500, 500), (1, 600, 6)]
+    ("percent", "seen", "dropped"), [(10, 1000, 100), (10, 1000, 120), (95, 200, 190), (100, 500, 500), (1, 1000, 10)]
 )
 def test_requested_loss_rate_is_confirmed(cluster, nft, percent, seen, dropped):
     nft["counters"] = (seen, dropped)
@@ -280,7 +280,7 @@ def test_idle_network_gets_pings(cluster, nft):
 
     nft["counters"], cluster.sessions[NODE].answer = (3, 0), ping
     assert make_fault("packet-drop", network="management", percent=1).confirm(cluster, 0)["percent"] == 1
-    assert cluster.sessions[NODE].commands[-1][:4] == ["ping", "-n", "-c", "500"]
+    assert cluster.sessions[NODE].commands[-1][:4] == ["ping", "-n", "-c", "1000"]
 
 
 def test_busy_network_gets_no_pings(cluster, nft):
