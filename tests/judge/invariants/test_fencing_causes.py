@@ -674,6 +674,12 @@ def test_a_dead_device_may_hold_a_fencing_up_beyond_the_healing(case, device, fa
     assert log.end(300).check(CAUSE).verdict is verdict
 
 
+def test_a_held_up_fencing_does_not_explain_a_shutdown():
+    log = base().fault(5, "fence-device-dead", A, id=2, impact=DEAD_DEVICE, healed=20)
+    log.fault(10, "network-cut", A, impact=VICTIM, healed=20).unclean(13, A)
+    assert log.off(45, A, "poweroff").end(300).check(CAUSE).verdict is FAIL
+
+
 @pytest.mark.parametrize(
     ("path", "unclean", "fenced", "verdict"),
     [(("B", "A"), 13, 60, PASS), (("C", "A"), 13, 60, FAIL), (("B", "A"), None, 60, FAIL), (("B", "A"), 13, 250, FAIL)],

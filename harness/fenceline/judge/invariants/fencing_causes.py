@@ -60,7 +60,7 @@ def fenced_only_for_cause(history: History) -> CheckResult:
     judged = [fencing for fencing in fencings(history) if fencing.requested_ns in after_fault]
     for fencing in judged:
         recovered = _recovered_remark(history, fencing)
-        if recovered or not causes.is_legitimate_victim(fencing.node, fencing.requested_ns):
+        if recovered or not causes.explains_fencing(fencing.node, fencing.requested_ns):
             reason = describe_fencing(history, fencing) + (recovered or no_cause(fencing.requested_ns))
             due_ns = fencing.requested_ns, *causes.unclean_alone(fencing.node, fencing.requested_ns)
             frozen = (use for ns in due_ns for use in frozen_file_system(history, fencing.node, ns))
@@ -77,7 +77,7 @@ def fenced_only_for_cause(history: History) -> CheckResult:
         took_effect = any(
             fencing.node == request.node and request.t_ns in fencing.span for fencing in fencings(history)
         )
-        if not took_effect and not causes.is_legitimate_victim(request.node, request.t_ns):
+        if not took_effect and not causes.explains_fencing(request.node, request.t_ns):
             reason = describe_request(history, request) + no_cause(request.t_ns)
             tally.fail_unless_starved(
                 history,

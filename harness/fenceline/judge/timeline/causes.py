@@ -164,7 +164,11 @@ class Causes:
     def is_legitimate_victim(self, node: str, ns: int) -> bool:
         """Return whether some fault made ``node`` a legitimate fencing victim at ``ns``."""
         finders = self.targeting_faults, self.splits_against, self.link_degrading_faults, self.quorum_removing_faults
-        return any(find(node, due_ns) for due_ns in (ns, *self.held_up_since(node, ns)) for find in finders)
+        return any(find(node, ns) for find in finders)
+
+    def explains_fencing(self, node: str, ns: int) -> bool:
+        """Return whether ``node`` was a legitimate victim at ``ns``, or when its held-up fencing was decided."""
+        return any(self.is_legitimate_victim(node, due_ns) for due_ns in (ns, *self.held_up_since(node, ns)))
 
     def held_up_since(self, node: str, ns: int) -> Iterator[int]:
         """Yield when a fencing of ``node`` was decided that a fault may have held up until ``ns``.
